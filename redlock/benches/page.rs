@@ -4,7 +4,8 @@ use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 
 use crate::contender::Kind;
 use crate::workload::measures::{
-    ACQUIRE_P50, ACQUIRE_P99, BUSY, CORES, LOST, MEMORY, RATE, SCOPE, SERVED, WAIT_MAX, WAIT_P99,
+    ACQUIRE_P50, ACQUIRE_P99, BUSY, CORES, LEFT, LEFT_FOR, LOST, MEMORY, RATE, SCOPE, SERVED,
+    WAIT_MAX, WAIT_P99,
 };
 
 const REDLOCK: Column = column(Kind::Redlock);
@@ -18,7 +19,7 @@ const COLUMNS: &[Column] = &[
 ];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 6] = [
+const TABLES: [(&str, &[Row]); 7] = [
     ("locks a second, by 64 tasks with their own names", &[
         Row::new("one node", "throughput: 1 node", RATE),
         Row::new("three nodes", "throughput: 3 nodes", RATE),
@@ -29,6 +30,9 @@ const TABLES: [(&str, &[Row]); 6] = [
         Row::new("one node", "free-lock: 1 node", ACQUIRE_P50),
         Row::new("three nodes", "free-lock: 3 nodes", ACQUIRE_P50),
         Row::new("five nodes", "free-lock: 5 nodes", ACQUIRE_P50),
+    ]),
+    ("what a released lock leaves on a node", &[
+        Row::new("the memory of each name (for how long)", "throughput: 1 node", LEFT).and(LEFT_FOR),
     ]),
     ("the time to get a lock over a network", &[
         Row::new("one task, 1 ms away", "distant-nodes: 1ms, one task", ACQUIRE_P50),

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use redis::aio::MultiplexedConnection;
+use redis::{AsyncCommands as _, InfoDict};
 use testkit::{Mode, Proxy, RedisServer};
 
 /// How long releases may take to arrive. This is shorter than the ttl, so that no key expires meanwhile.
@@ -88,6 +89,28 @@ impl Servers {
             commands: sum.commands / nodes,
             processor: sum.processor / nodes,
         })
+    }
+
+    /// Returns the bytes that the first node uses.
+    pub(crate) async fn memory(&self) -> anyhow::Result<f64> {
+        let mut info = redis::cmd("INFO");
+        let mut connection = self.connections[0].clone();
+        let info: InfoDict = info.arg("memory").query_async(&mut connection).await?;
+        info.get("used_memory").context("INFO has no used_memory")
+    }
+
+    /// Returns the seconds that a key of the first node has left, as the median of a sample. Zero if it has no key.
+    pub(crate) async fn life_of_keys(&self) -> anyhow::Result<f64> {
+        let mut connection = self.connections[0].clone();
+        let mut scan = redis::cmd("SCAN");
+        scan.arg(0).arg("COUNT").arg(100);
+        let (_, keys): (u64, Vec<Vec<u8>>) = scan.query_async(&mut connection).await?;
+        let mut lives = Vec::new();
+        for key in keys {
+            lives.push(connection.pttl::<_, f64>(key).await? / 1_000.0);
+        }
+        lives.sort_by(f64::total_cmp);
+        Ok(lives.get(lives.len() / 2).copied().unwrap_or_default())
     }
 
     /// Pauses a node (SIGSTOP).

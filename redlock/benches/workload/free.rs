@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use testkit::measure::Turn;
 
 use super::cycles::cycles;
-use super::measures::{ACQUIRE_P50, ACQUIRE_P99, CLIENT, NODE, RATE, RELEASE_P50, RELEASE_P99};
+use super::measures::{
+    ACQUIRE_P50, ACQUIRE_P99, CLIENT, LEFT, LEFT_FOR, NODE, RATE, RELEASE_P50, RELEASE_P99,
+};
 use super::tasks::{Habit, tasks};
 use super::{Bench, Report};
 use crate::contender::{Contender, Kind};
@@ -107,6 +109,7 @@ pub(super) async fn compare(
                 is_cluster: false,
             };
             let urls = bench.servers.urls()[..nodes].to_vec();
+            let memory_before = bench.servers.memory().await?;
             let worker = free.start(bench, urls).await?;
             let before = bench.servers.served_by(nodes).await?.processor;
             let figures = free.run(worker).await?;
@@ -115,6 +118,11 @@ pub(super) async fn compare(
             // etcd has its own nodes.
             if kind != Kind::Etcd {
                 turn.push((NODE, served / f64::from(figures.locks)));
+            }
+            if matches!(load, Load::Many(Habit::NewNames)) {
+                let left = (bench.servers.memory().await? - memory_before).max(0.0);
+                turn.push((LEFT, (left / f64::from(figures.locks)).round()));
+                turn.push((LEFT_FOR, bench.servers.life_of_keys().await?));
             }
             report.add(&variant(load, nodes), kind, turn);
             bench.clear(kind).await?;

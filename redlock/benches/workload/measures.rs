@@ -18,6 +18,11 @@ pub(crate) const NODE: Measure = Measure::new("CPU of a node a lock", Unit::Seco
 /// Includes the commands that scripts call.
 pub(crate) const COMMANDS: Measure = Measure::new("commands of a node a lock", Unit::Number);
 
+/// The memory that a released lock still takes on a node.
+pub(crate) const LEFT: Measure = Measure::new("memory left a name", Unit::Bytes);
+/// How long that memory stays.
+pub(crate) const LEFT_FOR: Measure = Measure::new("left for", Unit::Seconds);
+
 pub(crate) const WAIT_P50: Measure = Measure::new("wait p50", Unit::Seconds);
 pub(crate) const WAIT_P99: Measure = Measure::new("wait p99", Unit::Seconds);
 pub(crate) const WAIT_MAX: Measure = Measure::new("wait max", Unit::Seconds);

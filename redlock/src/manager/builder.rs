@@ -159,7 +159,7 @@ impl Builder {
         self
     }
 
-    /// Sets how long nodes keep the token counter of a name after its last use. Each name takes about 135 bytes on each node
+    /// Sets how long nodes keep the token counter of a name after its last use. Each name takes memory on each node
     /// for this time. Without its counter, tokens still grow if the clocks of the clients differ by less than the time since
     /// the last lease. No `max_ttl` may be longer.
     ///

@@ -11,6 +11,10 @@ use crate::failpoint::planted;
 /// How far a client's clock may be ahead of the node's, if the client is to raise the high-water mark.
 const MOST_LEAD: Duration = Duration::from_secs(5);
 
+/// The mark rises in steps of this many microseconds, so that most calls of a busy client need not write it. A larger step would
+/// cost write-backs: when the floor rises, it is ahead of the proposals for up to one step.
+const STEP: u64 = 5_000;
+
 /// Why a node keeps long counters for a client with default settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LongCounters {
@@ -56,7 +60,7 @@ impl NodeTime {
         }
     }
 
-    /// Returns the time of day by `clock`, unless it is too far ahead of the node's.
+    /// Returns the time of day by `clock` as a high-water mark, unless it is too far ahead of the node's.
     ///
     /// The node's time is carried forward on the clock of the leases. So a jump of the client's wall clock shows at once.
     pub(crate) fn confirm(self, clock: Clock) -> Result<u64, LongCounters> {
@@ -66,7 +70,7 @@ impl NodeTime {
         if Duration::from_micros(time) > latest && !planted("clock-ahead-raises-mark") {
             return Err(LongCounters::ClockAhead);
         }
-        Ok(time)
+        Ok(time.next_multiple_of(STEP))
     }
 }
 

@@ -29,6 +29,13 @@ pub(crate) fn time_of_day() -> u64 {
     time.as_micros().try_into().unwrap()
 }
 
+/// Checks that `token` is not ahead of the time of day by more than the floor's margin of a second.
+#[track_caller]
+pub(crate) fn assert_not_ahead(token: u64) {
+    let time = time_of_day();
+    assert!(token <= time + 1_000_000, "{token} at {time}");
+}
+
 /// Takes and releases a lock. Returns its token.
 pub(crate) async fn token_of(redlock: &Redlock, name: &str) -> u64 {
     let guard = redlock.lock(name).await.unwrap();

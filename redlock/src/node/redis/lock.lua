@@ -100,19 +100,22 @@ end
 -- The letters `t` and `r` of the plan, and the terms that `r` stands for.
 local NEW_TERMS, RELEASE, RELEASE_TERMS = 116, 114, 'release 1 0 0 0 1'
 
--- The terms that were given last. The three times are nil unless they belong to a usual acquire.
+-- The terms that were given last. The two times are nil unless they belong to a usual acquire.
 -- `usual_life` is the life of its counter.
-local last_terms, usual_ttl, usual_remember, usual_life
+local last_terms, usual_ttl, usual_life
 
--- Runs the usual requests: an acquire of one key with one token, and its release. A usual proposal
--- is above the floor, and not above the high-water mark if its counter is to be short. Begins with
--- the request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
+-- Runs the usual requests: an acquire of one key with one token, and its release. Begins with the
+-- request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
 -- Stops at any other request or outcome, with its keys as they were. Returns the place of that
 -- request's keys, the place of its value, and its terms. The terms are nil if no request is left.
-local function run_usual(first, word)
+--
+-- A usual proposal is above `lowest`, the floor. If counters are to be short, they live `extra`
+-- longer than their locks, and a usual proposal is not above `highest`, the high-water mark. These
+-- are arguments, because each outer variable of a function costs every call an allocation.
+local function run_usual(first, word, lowest, highest, extra)
   -- The node finds a function's own variables fastest.
   local keys, words, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
-  local plan, lowest, highest = words[1], floor, time and high_mark or MOST
+  local plan = words[1]
   local letter = byte(plan, number + 1)
   while letter do
     local key = keys[first]
@@ -129,11 +132,14 @@ local function run_usual(first, word)
     else
       if letter == NEW_TERMS then
         last_terms, word = words[word], word + 1
-        usual_ttl, usual_remember = last_terms:match('^acquire 1 (%d+) 1 (%d+)')
-        usual_life = time and usual_ttl and string.format('%d', usual_ttl + MINUTE) or usual_remember
+        usual_ttl, usual_life = last_terms:match('^acquire 1 (%d+) 1 (%d+)')
+        if extra and usual_ttl then
+          usual_life = string.format('%d', usual_ttl + extra)
+        end
       end
       local proposal = words[word + 1]
-      if not (usual_ttl and #proposal == 16 and lowest < proposal and proposal <= highest) then
+      local is_above_floor = usual_ttl and #proposal == 16 and lowest < proposal
+      if not is_above_floor or extra and highest < proposal then
         break
       end
       local set = run('SET', key, words[word], 'NX', 'PX', usual_ttl)
@@ -142,7 +148,8 @@ local function run_usual(first, word)
         local stored = run('SET', counter, proposal, 'PX', usual_life, 'GET')
         if stored and not is_next_token(proposal, stored) then
           if type(stored) == 'string' then
-            run('SET', counter, stored, 'PX', usual_remember)
+            -- Restore it as a long counter, because it may be above the mark.
+            run('SET', counter, stored, 'PX', last_terms:match('(%d+) %d$'))
           end
           run('DEL', key)
           break
@@ -165,7 +172,7 @@ local function run_usual(first, word)
 end
 
 -- Most calls end here. Creating the functions below costs a node more than a free lock does.
-local next_key, next_word, next_terms = run_usual(1, 3)
+local next_key, next_word, next_terms = run_usual(1, 3, floor, high_mark, time and MINUTE)
 if not next_terms then
   return replies
 end
@@ -613,7 +620,8 @@ while next_terms do
   if reply ~= 1 then
     report(replies[1], is_done and reply or { tostring(reply) })
   end
+  next_key, next_word = next_key + terms.keys * terms.count, next_word + terms.words
   next_key, next_word, next_terms =
-    run_usual(next_key + terms.keys * terms.count, next_word + terms.words)
+    run_usual(next_key, next_word, floor, high_mark, time and MINUTE)
 end
 return replies

@@ -11,8 +11,8 @@ use redlock::{FencingToken, RedisNode};
 use testkit::{RedisServer, eventually};
 
 use crate::support::counters::{
-    FLOOR, HOUR, MINUTE, TIMER, assert_long, assert_short, counter_life, counters, let_time_pass,
-    time_of_day, token_of,
+    FLOOR, HOUR, MINUTE, TIMER, assert_long, assert_not_ahead, assert_short, counter_life,
+    counters, let_time_pass, time_of_day, token_of,
 };
 use crate::support::full_node::fill;
 use crate::support::sentinels::{three_sentinels_of, url_of};
@@ -188,7 +188,7 @@ async fn a_fence_floor_far_ahead_leaves_other_names_at_the_time_of_day() {
     guard.release().await.unwrap();
 
     let_time_pass(&servers[0], TTL + MINUTE).await;
-    assert!(token_of(&redlock, "other").await <= time_of_day());
+    assert_not_ahead(token_of(&redlock, "other").await);
     assert!(token_of(&connected(&servers).await, "job").await > ahead + 1);
 }
 
@@ -205,7 +205,7 @@ async fn counters_that_are_ahead_in_small_steps_do_not_lift_the_floor() {
         token_of(&redlock, &format!("order:{step}")).await;
     }
     let_time_pass(&servers[0], MINUTE).await;
-    assert!(token_of(&redlock, "other").await <= time_of_day() + 1_000_000);
+    assert_not_ahead(token_of(&redlock, "other").await);
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use testkit::RedisServer;
 
 use crate::support::counters::{
-    MINUTE, assert_long, counters, let_time_pass, time_of_day, token_of,
+    MINUTE, assert_long, assert_not_ahead, counters, let_time_pass, time_of_day, token_of,
 };
 use crate::support::{connected, over, own_process, unguarded, with_clock};
 
@@ -67,7 +67,7 @@ async fn a_client_that_is_a_year_ahead_leaves_other_names_at_the_time_of_day() {
     assert_long(&servers[0], "job").await;
 
     let_time_pass(&servers[0], 2 * MINUTE).await;
-    assert!(token_of(&redlock, "other").await <= time_of_day());
+    assert_not_ahead(token_of(&redlock, "other").await);
     assert!(token_of(&redlock, "job").await > ahead);
 }
 

@@ -9,7 +9,7 @@ pub use self::config::ConfigError;
 pub(crate) use self::node::TOOK_OVER;
 pub use self::node::{Cause, NodeError, NodeFailure, join_failures};
 use crate::protocol::limits::TtlProblem;
-use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS};
+use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS, default_owner};
 
 /// Why a lock was not acquired.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ pub enum LockError {
         /// Whether `resource` has several names, of which some may be free.
         #[doc(hidden)]
         has_several_names: bool,
-        /// Whether the holder is this process.
+        /// Whether the holder is a lease of the same manager.
         #[doc(hidden)]
         is_own: bool,
     },
@@ -291,6 +291,10 @@ impl From<InvalidName> for LockError {
 fn who(holder: Option<&str>, is_own: bool) -> String {
     match holder {
         Some(owner) if is_own => format!("this process ({owner})"),
+        // Another manager of this process has this owner, and so has a container after its restart.
+        Some(owner) if owner == default_owner() => {
+            format!("this process, or one with the same host name and pid ({owner})")
+        }
         Some(owner) => owner.to_owned(),
         None => "another client".to_owned(),
     }

@@ -14,7 +14,7 @@ use crate::lease::renewals::Renewals;
 use crate::node::{Peers, Request};
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Claim, owner_of, owner_value};
+use crate::protocol::resource::{Claim, owner_value};
 use crate::queue::{FirstReaders, Keys, PERMIT_WAIT, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
@@ -93,10 +93,10 @@ impl Shared {
         })
     }
 
-    /// Whether this process has set `value`, which a node has on one of `keys`.
+    /// Whether `value` is that of this manager's lease on `keys`.
     pub(crate) fn has_set(&self, keys: &Keys, value: &[u8]) -> bool {
         let is_its_value = |lease: Lease| lease.claim().value().as_bytes() == value;
-        self.queue.holder(keys).is_some_and(is_its_value) || owner_of(value) == default_owner()
+        self.queue.holder(keys).is_some_and(is_its_value)
     }
 
     /// Logs why locks wait, if some of the nodes that have failed wait out the restart guard. Each such time gets one line.
@@ -167,21 +167,4 @@ impl Drop for Shared {
         self.renewals.close();
         self.nodes.flush();
     }
-}
-
-/// Returns the owner that names this process: `host:pid`.
-pub(crate) fn default_owner() -> String {
-    #[cfg(unix)]
-    let host = rustix::system::uname()
-        .nodename()
-        .to_string_lossy()
-        .into_owned();
-    #[cfg(not(unix))]
-    let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
-    let host: String = host
-        .chars()
-        .filter(char::is_ascii_graphic)
-        .take(100)
-        .collect();
-    format!("{host}:{}", std::process::id())
 }

@@ -10,11 +10,11 @@ use crate::manager::Redlock;
 use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
 use crate::protocol::limits::Limits;
-use crate::protocol::resource::{MAX_NAME, invalid_owner, reserved, shorten};
+use crate::protocol::resource::{MAX_NAME, default_owner, invalid_owner, reserved, shorten};
 use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
 use crate::round::nodes::Nodes;
-use crate::shared::{Shared, default_owner};
+use crate::shared::Shared;
 
 /// The default `wait`: at least this long, and so much longer than a restarted node does not vote.
 const LEAST_WAIT: Duration = Duration::from_secs(15);

@@ -306,6 +306,23 @@ pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
     String::from_utf8(value).expect("an owner and base64 are text")
 }
 
+/// Returns the owner that names this process: `host:pid`.
+pub(crate) fn default_owner() -> String {
+    #[cfg(unix)]
+    let host = rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned();
+    #[cfg(not(unix))]
+    let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
+    let host: String = host
+        .chars()
+        .filter(char::is_ascii_graphic)
+        .take(100)
+        .collect();
+    format!("{host}:{}", std::process::id())
+}
+
 /// Returns `owner` as an error shows it, if it is too long or would make values hard to read.
 pub(crate) fn invalid_owner(owner: &str) -> Option<String> {
     let is_valid = owner.len() <= 128 && is_printable(owner);

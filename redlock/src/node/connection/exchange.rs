@@ -18,8 +18,8 @@ use super::replay::Replay;
 use super::{Call, Notice, Pending, Session, State};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
-use crate::node::Request;
 use crate::node::primary::Primary;
+use crate::node::{LongCounters, Request};
 
 /// How often `INFO` is sent. After this time without a response, or the node timeout if that is
 /// longer, a connection with open calls is given up. A connection to a cluster is kept, because its
@@ -46,6 +46,8 @@ pub(super) struct Exchange<'a, S: Session> {
     next_info: Instant,
     replay: Replay,
     postponed: Postponed,
+    /// When the server last rejected a call for its keys while the connection used the floor.
+    floor_doubted_at: Option<Instant>,
     /// What the Sentinels say of the server, if they have named it.
     primary: Option<Primary>,
 }
@@ -71,6 +73,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             next_info: now + until_info(state),
             replay: Replay::default(),
             postponed: Postponed::new(),
+            floor_doubted_at: None,
         }
     }
 
@@ -147,7 +150,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if now >= self.next_info {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
-            if known.eligibility.missing_permission.is_some() {
+            let has_lost_floor = self.floor_doubted_at.is_some()
+                && self.session.without_floor() == Some(LongCounters::Forbidden);
+            if known.eligibility.missing_permission.is_some() || has_lost_floor {
                 // The Redis user lacked a permission at the last check, and an operator may have
                 // granted it since. An empty replay reloads the lock script, which checks the
                 // permissions again.

@@ -2,7 +2,7 @@
 
 use redis::{Cmd, Value};
 
-use super::call;
+use super::{call, errors};
 use crate::error::Cause;
 use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCounters;
@@ -20,6 +20,8 @@ pub(super) fn check(
         };
         match error.cause() {
             Cause::NotReady | Cause::Replica => None,
+            // The user may not run the script at all, which says nothing of the keys.
+            _ if errors::missing(&error).is_some() => None,
             _ if error.is_about_slots() => Some(LongCounters::Slots),
             _ => Some(LongCounters::Forbidden),
         }

@@ -66,7 +66,11 @@ async fn a_nested_lock_says_that_this_process_is_the_holder() {
     for (holder, asker, expected) in [
         (&named, &named, "held by this process (process 1)"),
         (&first, &first, "held by this process ("),
-        (&first, &second, "held by this process ("),
+        (
+            &first,
+            &second,
+            "held by this process, or one with the same host",
+        ),
         (&named, &first, "held by process 1;"),
     ] {
         let guard = holder.lock("job").await.unwrap();

@@ -3,7 +3,7 @@
 use std::env;
 
 use futures_util::future::join_all;
-use redlock::{Inspection, Redlock, Resource};
+use redlock::{Cause, LockState, Redlock, Resource};
 
 use crate::output::{self, Output};
 use crate::run::target::Target;
@@ -52,18 +52,19 @@ pub(crate) async fn held(redlock: &Redlock, target: &Target<'_>) -> Vec<String> 
     }
 }
 
-/// Inspects each name of `resource`, and returns those that keep `target` out.
+/// Reads the state of each name of `resource`, and returns those that keep `target` out.
 async fn held_names(redlock: &Redlock, target: &Target<'_>, resource: &Resource) -> Vec<String> {
-    let keeps_out = |inspection: &Inspection| {
-        let has_readers = inspection.value() == Some(b"redlock:shared");
-        let may_share = has_readers && matches!(target, Target::Shared(_));
-        inspection.is_blocked_by_data() || inspection.value().is_some() && !may_share
+    let may_share = |owner: &str| owner == "redlock:shared" && matches!(target, Target::Shared(_));
+    // Unlike an inspection, a watch does not wait for a node that hangs.
+    let keeps_out = async |name: &String| match redlock.watch(name).changed().await {
+        LockState::Held { owner, .. } => !may_share(&owner),
+        LockState::Unknown { nodes, .. } => nodes.iter().any(|it| it.cause == Cause::WrongType),
+        _ => false,
     };
     let names = resource.names();
-    let inspections = join_all(names.iter().map(|name| redlock.inspect(name))).await;
-    let held = names
+    let findings = names
         .iter()
-        .zip(inspections)
-        .filter(|(_, it)| keeps_out(it));
+        .zip(join_all(names.iter().map(keeps_out)).await);
+    let held = findings.filter(|(_, is_held)| *is_held);
     held.map(|(name, _)| name.clone()).collect()
 }

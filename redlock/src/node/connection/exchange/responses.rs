@@ -1,5 +1,7 @@
 //! The part of an exchange that gives responses to their callers, or keeps the requests to send them again.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
 use super::Exchange;
@@ -8,6 +10,9 @@ use crate::failpoint::planted;
 use crate::node::connection::calls::OpenCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::{Reply, Request, Role};
+
+/// How often the rejection of a lone request may cost a new try of the floor's keys. Usually its own name is the cause.
+const FLOOR_DOUBT_PAUSE: Duration = Duration::from_secs(1);
 
 impl<S: Session + 'static> Exchange<'_, S> {
     pub(super) fn handle_response(
@@ -83,7 +88,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
             [] => false,
             [only] => {
                 let has_floor = !self.state.is_cluster && self.session.without_floor().is_none();
-                has_floor && only.request.uses_counters() && !only.is_alone
+                let is_over = |at: Instant| at.elapsed() >= FLOOR_DOUBT_PAUSE;
+                let may_doubt = self.floor_doubted_at.is_none_or(is_over);
+                has_floor && may_doubt && only.request.uses_counters() && !only.is_alone
             }
             _ => true,
         }
@@ -98,6 +105,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
         known.has_slots |= error.is_about_slots();
         known.handshake_at = Some(Instant::now());
         drop(known);
+        if self.session.without_floor().is_none() {
+            self.floor_doubted_at = Some(Instant::now());
+        }
         for pending in &mut requests {
             pending.is_alone = true;
         }

@@ -1,11 +1,13 @@
 //! Which clients and nodes keep counters for 24 hours, and what `preflight` says of them.
 
 use redlock::Redlock;
-use testkit::{RedisCluster, RedisServer};
+use testkit::{RedisCluster, RedisServer, eventually};
 
 use super::TTL;
 use crate::support::cli::{assert_status, json, output, script, stdout};
-use crate::support::counters::{FLOOR, HOUR, assert_long, assert_short, time_of_day, token_of};
+use crate::support::counters::{
+    FLOOR, HOUR, MINUTE, assert_long, assert_short, counter_life, time_of_day, token_of,
+};
 use crate::support::managed::sharded_database;
 use crate::support::users::{against, rules_of_the_guide, user};
 use crate::support::{command, over, unguarded};
@@ -50,7 +52,7 @@ async fn a_user_who_may_not_use_the_floor_gets_long_counters_and_a_note() {
 }
 
 #[tokio::test]
-async fn locks_go_on_if_the_floor_is_forbidden_while_they_are_held() {
+async fn locks_go_on_while_the_floor_is_forbidden_and_use_it_again_afterwards() {
     let server = RedisServer::start().await.unwrap();
     let redlock = manager(&user_with_keys(&server, "~*").await);
     let guard = redlock.lock("held").await.unwrap();
@@ -60,6 +62,13 @@ async fn locks_go_on_if_the_floor_is_forbidden_while_they_are_held() {
     guard.extend(TTL).await.unwrap();
     assert_long(&server, "app:held").await;
     drop(redlock.try_lock("new").await.unwrap());
+
+    command(&server, &["ACL", "SETUSER", "locks", "allkeys"]).await;
+    eventually(MINUTE, async || {
+        token_of(&redlock, "later").await;
+        counter_life(&server, "app:later").await < HOUR
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -62,6 +62,11 @@ fn other_parameters_are_accepted_with_a_warning_that_names_them() {
             "redis://host?socket_timeout=5&family=6",
             "`socket_timeout`, `family`",
         ),
+        (
+            "redis://host?sslmode=require",
+            "plain text; for TLS, write rediss://",
+        ),
+        ("redis://host?username=me", "redis://user:password@host"),
         ("redis://host?db=five", "`db`"),
         ("redis://host?password=secret", "`password`"),
         ("rediss://host?ssl_cert_reqs=none", "`ssl_cert_reqs`"),

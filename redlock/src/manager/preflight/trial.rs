@@ -17,7 +17,7 @@ use crate::round::{Until, Verdict};
 use crate::shared::Shared;
 
 /// How long the key lives, if its release does not arrive.
-pub(super) const TTL: Duration = Duration::from_secs(1);
+const TTL: Duration = Duration::from_secs(1);
 /// How many late responses in a row show that a node is too slow. One late response may be a pause
 /// of the client.
 const ATTEMPTS: usize = 3;
@@ -135,17 +135,19 @@ impl Trial<'_> {
             .collect()
     }
 
-    /// Fails each node without a run id that is the same as another one.
+    /// Fails each node that is the same as another one. Connections notice that by themselves if all nodes have a run id.
     async fn find_twins(&mut self, reports: &[Report]) {
-        let is_suspect = |node: &usize| {
+        let works = |node: &usize| matches!(self.outcomes[*node], TrialResult::Locked);
+        let suspects: Vec<_> = (0..reports.len()).filter(works).collect();
+        let lacks_run_id = |node: &usize| {
             matches!(
                 reports[*node],
                 Ok(None | Some(NodeInfo { run_id: None, .. }))
-            ) && matches!(self.outcomes[*node], TrialResult::Locked)
+            )
         };
-        let suspects: Vec<_> = (0..reports.len()).filter(is_suspect).collect();
-        if suspects.len() > 1 {
-            for (node, failure) in twins::find(self.shared, self.claim.keys(), &suspects).await {
+        if suspects.len() > 1 && suspects.iter().any(lacks_run_id) {
+            for (node, failure) in twins::find(self.shared, self.claim.keys(), TTL, &suspects).await
+            {
                 self.outcomes[node] = TrialResult::Failed(failure);
             }
         }

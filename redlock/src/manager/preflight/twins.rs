@@ -1,9 +1,8 @@
-//! Finds nodes that are one server or one cluster, although they have no run id that says so.
+//! Finds nodes that are one server or one cluster, although no run id says so.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::trial::TTL;
 use crate::error::{Cause, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::Access;
@@ -11,10 +10,11 @@ use crate::protocol::resource::Claim;
 use crate::round::Until;
 use crate::shared::Shared;
 
-/// Lets each of the `suspects` set `keys` to a value of its own. Returns those that then show the value of another one.
+/// Lets each of the `suspects` set `keys` to a value of its own, for `ttl`. Returns those that then show the value of another one.
 pub(super) async fn find(
     shared: &Shared,
     keys: &Arc<[String]>,
+    ttl: Duration,
     suspects: &[usize],
 ) -> Vec<(usize, NodeFailure)> {
     let nodes = &shared.nodes;
@@ -27,7 +27,7 @@ pub(super) async fn find(
         let waiting = nodes.wait(&round, Until::Complete, limit, Duration::ZERO);
         waiting.await.responses
     };
-    ask(&|claim| Request::mark(claim, TTL)).await;
+    ask(&|claim| Request::mark(claim, ttl)).await;
     let states = ask(&|claim| Request::Inspect {
         keys: Arc::clone(claim.keys()),
     })
@@ -36,7 +36,7 @@ pub(super) async fn find(
         claim: Arc::clone(claim),
         notify: false,
         keep: Duration::ZERO,
-        ttl: TTL,
+        ttl,
     })
     .await;
     let names: Vec<_> = nodes.names().collect();

@@ -24,7 +24,8 @@
 --
 -- ARGV[2] says what the call does with the floor. If it is empty, the call does not see the floor.
 -- Otherwise the last two KEYS are the floor's key and its timer. With `-`, the call only obeys the
--- floor. With the client's time of day, in microseconds and 16 digits, it also makes short counters.
+-- floor. With the client's time of day, in 16 digits of microseconds, it also makes short
+-- counters.
 --
 -- A node at `maxmemory` rejects SET, unless the script has already written. It never rejects DEL or
 -- PEXPIRE. So operations on a held lease call one of these first, and work on a full node.

@@ -166,6 +166,9 @@ async fn preflight_tells_servers_without_info_apart_by_a_key() {
     let distinct = stdout(&against(&urls.join(","), &["preflight"]).await);
     assert!(distinct.starts_with("all 3 nodes vote"), "{distinct}");
     urls[2] = urls[0].replace("127.0.0.1", "localhost");
-    let twice = stdout(&against(&urls.join(","), &["preflight"]).await);
-    assert!(twice.contains("the same server as"), "{twice}");
+    for first in [urls[0].clone(), servers[0].url()] {
+        urls[0] = first;
+        let twice = stdout(&against(&urls.join(","), &["preflight"]).await);
+        assert!(twice.contains("the same server as"), "{twice}");
+    }
 }

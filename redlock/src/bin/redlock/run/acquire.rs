@@ -77,21 +77,18 @@ async fn failure(redlock: &Redlock, target: &Target<'_>, mut error: LockError) -
         return error.into();
     };
     let held = held(redlock, target).await;
-    if *has_several_names && !held.is_empty() {
-        *resource = held.join(", ");
+    // The error has the holder of the first name that is held.
+    if *has_several_names && let Some(first) = held.first() {
+        resource.clone_from(first);
         *has_several_names = false;
     }
     Failure::from(error).with("held", json!(held))
 }
 
-/// Returns the names for which the run waits.
+/// Returns the name for which the run waits first.
 async fn held_label(redlock: &Redlock, target: &Target<'_>) -> String {
-    let held = held(redlock, target).await;
-    if held.is_empty() {
-        target.label()
-    } else {
-        held.join(", ")
-    }
+    let first = held(redlock, target).await.into_iter().next();
+    first.unwrap_or_else(|| target.label())
 }
 
 /// Says why the wait lasts, and again whenever that changes. Returns only if the lock cannot

@@ -34,7 +34,7 @@ pub(super) fn check(url: &str, info: &ConnectionInfo) -> Result<Option<String>, 
         }
         ignored.may_be_in_secret |= SECRETS.iter().any(|part| name.contains(part));
     }
-    Ok(ignored.warning())
+    Ok(ignored.warning(info.addr()))
 }
 
 /// Whether the parameter names the URL's database. False if its value is no number.
@@ -79,7 +79,8 @@ fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Resu
 struct Ignored {
     names: Vec<String>,
     has_unnamed: bool,
-    names_service: bool,
+    /// The names of all of them, in lower case. They only choose the advice.
+    words: String,
     /// Whether the next parameter may be the rest of a secret with an `&`.
     may_be_in_secret: bool,
 }
@@ -93,18 +94,22 @@ impl Ignored {
         } else {
             self.has_unnamed = true;
         }
-        let name = name.to_lowercase();
-        self.names_service |= ["master", "sentinel"].iter().any(|it| name.contains(it));
+        self.words += &name.to_lowercase();
     }
 
-    fn warning(mut self) -> Option<String> {
+    fn warning(mut self, address: &ConnectionAddr) -> Option<String> {
         if self.has_unnamed {
             self.names.push("one that is not shown".to_owned());
         }
-        let advice = if self.names_service {
+        let mentions = |words: [&str; 2]| words.iter().any(|word| self.words.contains(word));
+        let advice = if mentions(["master", "sentinel"]) {
             format!("for Sentinels, write {SENTINEL_FORM}")
+        } else if mentions(["ssl", "tls"]) && matches!(address, ConnectionAddr::Tcp(..)) {
+            "the connection is in plain text; for TLS, write rediss://".to_owned()
+        } else if mentions(["user", "pass"]) {
+            "a login stands before the host, as in redis://user:password@host".to_owned()
         } else {
-            "only the address, the login and the database count".to_owned()
+            "drop them".to_owned()
         };
         let names = self.names.join(", ");
         (!names.is_empty())

@@ -95,6 +95,13 @@ impl Counters {
             .ok_or_else(|| NodeError::new(Cause::Protocol, "the fencing counter is used up"))
     }
 
+    /// Raises the high-water mark as the script does for a writer, which chooses a life before it has read the counters.
+    pub(super) fn expect_grant(&mut self, proposal: FencingToken, span: u32) {
+        if let Some(token) = granted(Some(self.floor()), proposal, span) {
+            self.covers(token);
+        }
+    }
+
     /// Stores `token` in a counter, which is short unless the token is above the high-water mark.
     pub(super) fn set(&mut self, counter: &str, token: FencingToken, life: Life) {
         let life = if !self.covers(token) {

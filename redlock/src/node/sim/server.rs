@@ -300,6 +300,7 @@ impl Server {
                 remaining: Some(*expires - lease.0),
             });
         }
+        self.counters.expect_grant(proposal, span);
         let mut token = proposal;
         // Raise the counters one after another, as the Lua script does. If one counter is used up,
         // the counters before it stay raised.

@@ -92,3 +92,31 @@ async fn on_a_counter_that_nothing_raised() {
         .await
         .unwrap();
 }
+
+/// The script raises the mark to the least possible token, before it finds the larger counter.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_the_floor_after_a_grant_above_a_counter_that_is_ahead() {
+    let server = RedisServer::start().await.unwrap();
+    let ttl = Duration::from_secs(60);
+    let acquire = Verb::Acquire {
+        ttl,
+        proposal: 0,
+        span: 1,
+    };
+    let token = BASE + 2_000_000;
+    let operations = [
+        Verb::Heal { ttl, token },
+        Verb::Wait(ttl),
+        acquire.clone(),
+        Verb::Wait(Duration::from_secs(86_400)),
+        acquire,
+    ];
+    let operations = operations.map(|verb| Operation {
+        verb,
+        keys: 0b001,
+        owner: 0,
+        reads: false,
+    });
+    let nodes = Nodes::new(&server).await;
+    nodes.carry_out(&operations, 0).await.unwrap();
+}

@@ -23,7 +23,7 @@ use crate::round::{OnDecided, Round};
 /// timeouts: 1,024 on two cores sometimes did.
 const ATTEMPTS: usize = 256;
 
-/// How much longer than it has said a quarantine may last: the node votes after one more `INFO`.
+/// A quarantine may outlast its announced time by this much, because the node votes only after one more `INFO`.
 const QUARANTINE_SLACK: Duration = Duration::from_secs(2);
 
 /// What all handles, guards and requests of one manager share.
@@ -93,7 +93,7 @@ impl Shared {
         })
     }
 
-    /// Whether `value` is that of this manager's lease on `keys`.
+    /// Whether this manager holds a lease on `keys` with this `value`.
     pub(crate) fn has_set(&self, keys: &Keys, value: &[u8]) -> bool {
         let is_its_value = |lease: Lease| lease.claim().value().as_bytes() == value;
         self.queue.holder(keys).is_some_and(is_its_value)

@@ -208,7 +208,7 @@ impl Builder {
         self
     }
 
-    /// Sets the time of day of a [simulation](Self::simulation) ahead of that of its nodes, or behind it.
+    /// Sets how many seconds this manager's clock is ahead of the nodes' clocks in a [simulation](Self::simulation).
     #[cfg(feature = "sim")]
     #[doc(hidden)]
     pub fn wrong_clock(mut self, seconds_ahead: i64) -> Self {

@@ -93,7 +93,7 @@ impl Eligibility {
         }
         Some(match (self.without_floor, self.time) {
             (Some(reason), _) => Err(reason),
-            (None, Some(time)) => time.confirm(peers.clock),
+            (None, Some(time)) => time.high_water_mark(peers.clock),
             (None, None) => Err(LongCounters::ClockUnknown),
         })
     }

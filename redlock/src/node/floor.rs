@@ -63,7 +63,7 @@ impl NodeTime {
     /// Returns the time of day by `clock` as a high-water mark, unless it is too far ahead of the node's.
     ///
     /// The node's time is carried forward on the clock of the leases. So a jump of the client's wall clock shows at once.
-    pub(crate) fn confirm(self, clock: Clock) -> Result<u64, LongCounters> {
+    pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCounters> {
         let latest =
             Duration::from_micros(self.unix_micros) + clock.now().since(self.read_at) + MOST_LEAD;
         let time = clock.unix_micros();
@@ -85,10 +85,10 @@ mod tests {
         tokio::time::advance(Duration::from_secs(60)).await;
         for seconds in [-3_600, 0, 5] {
             let client = clock.wrong_by(seconds);
-            assert_eq!(node.confirm(client), Ok(client.unix_micros()));
+            assert_eq!(node.high_water_mark(client), Ok(client.unix_micros()));
         }
         assert_eq!(
-            node.confirm(clock.wrong_by(6)),
+            node.high_water_mark(clock.wrong_by(6)),
             Err(LongCounters::ClockAhead)
         );
     }

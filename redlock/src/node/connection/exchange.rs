@@ -46,8 +46,9 @@ pub(super) struct Exchange<'a, S: Session> {
     next_info: Instant,
     replay: Replay,
     postponed: Postponed,
-    /// When the server last rejected a call for its keys while the connection used the floor.
-    floor_doubted_at: Option<Instant>,
+    /// When a rejected call last made this connection check the floor's keys again. `None` if it has never used them, or no call
+    /// was rejected.
+    floor_rechecked_at: Option<Instant>,
     /// What the Sentinels say of the server, if they have named it.
     primary: Option<Primary>,
 }
@@ -73,7 +74,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             next_info: now + until_info(state),
             replay: Replay::default(),
             postponed: Postponed::new(),
-            floor_doubted_at: None,
+            floor_rechecked_at: None,
         }
     }
 
@@ -150,7 +151,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if now >= self.next_info {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
-            let has_lost_floor = self.floor_doubted_at.is_some()
+            let has_lost_floor = self.floor_rechecked_at.is_some()
                 && self.session.without_floor() == Some(LongCounters::Forbidden);
             if known.eligibility.missing_permission.is_some() || has_lost_floor {
                 // The Redis user lacked a permission at the last check, and an operator may have

@@ -443,9 +443,9 @@ local function reader_operations()
   -- NOTE: `protocol/resource.rs` has the same two values.
   local MOST_READERS, FULL = 256, 'redlock:shared:full'
 
-  -- Reads a lock key. Returns the remaining time of the reader with `value` as `own` (0 if it is
-  -- not listed), those of the other readers as `rests`, beside their `values`, and that of the key
-  -- as `left`. Returns nil if the key holds anything but a list of readers.
+  -- Reads a lock key. Returns nil if the key holds anything but a list of readers. Otherwise `own`
+  -- is the remaining time of the reader with `value`, or 0 if it is not listed. `values` and
+  -- `rests` are the other readers and their remaining times. `left` is the key's remaining time.
   local function read(key, value)
     local values, rests, text = {}, {}, holder(key)
     local lock = { own = 0, left = 0, values = values, rests = rests }

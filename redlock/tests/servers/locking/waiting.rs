@@ -127,7 +127,7 @@ async fn a_waiter_that_hears_of_releases_asks_once_a_second() {
     let guard = holder.lock("order:42").renew(false).await.unwrap();
     let waiting = tokio::spawn(other.lock("order:42").wait(None).into_future());
     for _ in 0..5 {
-        // A rejected attempt reads two remaining times: those of the floor's timer and of the holder's lease.
+        // A rejected attempt runs `PTTL` twice: for the floor's timer, and for the holder's lease.
         let before = commands_run(&servers[0], "pttl").await;
         tokio::time::sleep(4 * SECOND).await;
         let run = (commands_run(&servers[0], "pttl").await - before) / 2;

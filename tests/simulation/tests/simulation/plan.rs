@@ -121,7 +121,7 @@ impl Plan {
         )
     }
 
-    /// How many seconds the wall clock of a manager is ahead. That of the first one is right.
+    /// How many seconds the wall clock of a manager is ahead. The first manager's clock is right.
     pub(crate) fn clock_error(&self, manager: u64) -> i64 {
         const HOUR: i64 = 3_600;
         if self.kind != Kind::Resting || manager == 0 {

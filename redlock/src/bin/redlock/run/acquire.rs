@@ -62,7 +62,7 @@ pub(crate) async fn acquire(
     Ok(guard)
 }
 
-/// Converts `error`. If the lock has several names, the failure names those that are held.
+/// Converts `error`. Of several names, the message then has the first held one, and the JSON has all held ones.
 async fn failure(redlock: &Redlock, target: &Target<'_>, mut error: LockError) -> Failure {
     let reason = match &mut error {
         LockError::TimedOut { last, .. } => &mut **last,
@@ -132,7 +132,7 @@ async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String
         } else {
             &held
         };
-        return Err(Failure::data(&names.join(", ")).with("held", json!(names)));
+        return Err(Failure::data(&names.join(", ")).with("held", json!(held)));
     }
     let holders: Option<Vec<_>> = inspections.iter().map(Inspection::holder).collect();
     Ok(holders.map(|holders| holders.join(", ")))

@@ -11,8 +11,9 @@ use crate::node::connection::calls::OpenCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::{Reply, Request, Role};
 
-/// How often the rejection of a lone request may cost a new try of the floor's keys. Usually its own name is the cause.
-const FLOOR_DOUBT_PAUSE: Duration = Duration::from_secs(1);
+/// The least time between two checks of the floor's keys that rejected lone requests cause. A check holds up the connection, and
+/// usually the request's own name is forbidden.
+const FLOOR_CHECK_PAUSE: Duration = Duration::from_secs(1);
 
 impl<S: Session + 'static> Exchange<'_, S> {
     pub(super) fn handle_response(
@@ -81,16 +82,16 @@ impl<S: Session + 'static> Exchange<'_, S> {
         outcome
     }
 
-    /// Whether a request of a call may have been rejected for keys that are not its own: those of another request, or of the
-    /// floor. An operator can forbid the floor's keys while the connection is open.
+    /// Whether the server may have rejected a request because of other keys in its call: another request's keys, or the
+    /// floor's keys. An operator can forbid the floor's keys while the connection is open.
     fn has_other_keys(&self, requests: &[Pending]) -> bool {
         match requests {
             [] => false,
             [only] => {
                 let has_floor = !self.state.is_cluster && self.session.without_floor().is_none();
-                let is_over = |at: Instant| at.elapsed() >= FLOOR_DOUBT_PAUSE;
-                let may_doubt = self.floor_doubted_at.is_none_or(is_over);
-                has_floor && may_doubt && only.request.uses_counters() && !only.is_alone
+                let is_over = |at: Instant| at.elapsed() >= FLOOR_CHECK_PAUSE;
+                let may_check = self.floor_rechecked_at.is_none_or(is_over);
+                has_floor && may_check && only.request.uses_counters() && !only.is_alone
             }
             _ => true,
         }
@@ -106,7 +107,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         known.handshake_at = Some(Instant::now());
         drop(known);
         if self.session.without_floor().is_none() {
-            self.floor_doubted_at = Some(Instant::now());
+            self.floor_rechecked_at = Some(Instant::now());
         }
         for pending in &mut requests {
             pending.is_alone = true;

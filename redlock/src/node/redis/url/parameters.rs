@@ -1,6 +1,6 @@
 //! The parameters of a plain URL. Other Redis clients read many that this crate does not.
 //!
-//! No message shows a value, because it may be a secret.
+//! Messages show no value but the number of a database, because a value may be a secret.
 
 use redis::{ConnectionAddr, ConnectionInfo};
 use url::Url;
@@ -79,7 +79,7 @@ fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Resu
 struct Ignored {
     names: Vec<String>,
     has_unnamed: bool,
-    /// The names of all of them, in lower case. They only choose the advice.
+    /// The names of all ignored parameters, in lower case. The warning chooses its advice by them, but does not show them.
     words: String,
     /// Whether the next parameter may be the rest of a secret with an `&`.
     may_be_in_secret: bool,

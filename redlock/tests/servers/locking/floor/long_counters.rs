@@ -1,5 +1,7 @@
 //! Which clients and nodes keep counters for 24 hours, and what `preflight` says of them.
 
+use std::time::Instant;
+
 use redlock::Redlock;
 use testkit::{RedisCluster, RedisServer, eventually};
 
@@ -10,7 +12,7 @@ use crate::support::counters::{
 };
 use crate::support::managed::sharded_database;
 use crate::support::users::{against, rules_of_the_guide, user};
-use crate::support::{command, over, unguarded};
+use crate::support::{command, commands_run, over, unguarded};
 
 /// A key rule that allows locks, their counters and `redlock:max_ttl`, but not the floor.
 const NARROW: &str = "~app:* ~redlock:fence:{* ~redlock:max_ttl";
@@ -69,6 +71,34 @@ async fn locks_go_on_while_the_floor_is_forbidden_and_use_it_again_afterwards() 
         counter_life(&server, "app:later").await < HOUR
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_connection_that_began_without_evalsha_uses_the_floor_once_it_is_allowed() {
+    let server = RedisServer::start().await.unwrap();
+    let redlock = manager(&user(&server, &["~*", "&*", "+@all", "-evalsha"]).await);
+    redlock.try_lock("job").await.unwrap_err();
+    command(&server, &["ACL", "SETUSER", "locks", "+evalsha"]).await;
+    token_of(&redlock, "job").await;
+    assert_short(&server, "app:job", TTL).await;
+}
+
+#[tokio::test]
+async fn requests_for_a_forbidden_name_recheck_the_floor_at_most_once_a_second() {
+    let server = RedisServer::start().await.unwrap();
+    let redlock = manager(&user_with_keys(&server, "~app:allowed ~redlock:*").await);
+    token_of(&redlock, "allowed").await;
+    // Each check begins with `SCRIPT LOAD`, which Redis 6.2 counts as `script`.
+    let checks =
+        async || commands_run(&server, "script|load").await + commands_run(&server, "script").await;
+    let (before, start) = (checks().await, Instant::now());
+    for _ in 0..30 {
+        redlock.try_lock("forbidden").await.unwrap_err();
+        // The attempt's release must not share a call with the next attempt.
+        assert!(redlock.close(MINUTE).await);
+    }
+    let checks = checks().await - before;
+    assert!(checks <= 1 + start.elapsed().as_secs(), "{checks} checks");
 }
 
 #[tokio::test]

@@ -21,6 +21,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot write to the database: it is read-only, locked, or finishes no commit without its replica"
+      - alert: StockDatabaseHasSeveralPrimaries
+        expr: max(stock_database_primaries) > 1
+        # Longer than a switchover.
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} hosts of the database take writes"
       - alert: StockDatabaseHostDown
         # An instance without any host is left to StockDatabaseDown.
         expr: min by (host) (stock_database_up == 0 and on (instance) stock_database_up == 1)

@@ -9,7 +9,7 @@
 )]
 
 // Each table has a module with its statements, its rows and its methods. `changeset`, `creation`, `products` and
-// `pruning` write several tables. `db` has the connections, and knows no table.
+// `pruning` write several tables. `db` has the connections. It reads a table only to choose between hosts.
 mod changeset;
 #[cfg(feature = "service")]
 pub(crate) mod check;

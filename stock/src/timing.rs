@@ -16,7 +16,21 @@ macro_rules! row_wait_millis {
     };
 }
 
-pub(crate) use row_wait_millis;
+/// Begins a `SELECT` with one of these waits as its time limit. MariaDB reads the first comment, and MySQL the second.
+macro_rules! select_within {
+    ($wait:ident) => {
+        concat!(
+            "/*M! SET STATEMENT max_statement_time = ",
+            $crate::timing::row_wait_millis!($wait),
+            "e-3 FOR */ ",
+            "SELECT /*+ MAX_EXECUTION_TIME(",
+            $crate::timing::row_wait_millis!($wait),
+            ") */ "
+        )
+    };
+}
+
+pub(crate) use {row_wait_millis, select_within};
 
 /// How long a shared transaction waits for locked rows. Then it goes on with the free ones.
 const SHORT_ROW_WAIT: Duration = Duration::from_millis(row_wait_millis!(short));

@@ -137,6 +137,12 @@ const METRICS: &[Metric] = &[
         help: "1 if this instance can use the host of the database, at least for reads, else 0",
     },
     Metric {
+        name: "stock_database_primaries",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "hosts of the database that accept writes; the nodes of a Galera cluster count as one",
+    },
+    Metric {
         name: "stock_database_writable",
         kind: Kind::Gauge,
         labels: "",

@@ -141,20 +141,15 @@ async fn check_parts(instance: &Instance) -> Condition {
 /// The problem of a database that rejects writes, or finishes none. Reads may work all the same.
 async fn writes(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
-    let trial = async {
-        store.try_to_write().await?;
-        // Check only that a test commit finishes in time, and ignore its error. The database user may lack the
-        // privilege for the table that the test writes, and orders do not need that table.
-        let _ = store.try_commit().await;
-        Ok(())
-    };
-    if let Ok(tried) = timeout(TIME_LIMIT, trial).await {
-        return Some(Fault::of_error("database", store.url(), &tried.err()?));
+    match timeout(TIME_LIMIT, store.try_to_write()).await {
+        Ok(Err(error)) => return Some(Fault::of_error("database", store.url(), &error.into())),
+        Ok(Ok(())) if !store.commits_hang() => return None,
+        Ok(Ok(())) | Err(_) => {}
     }
     Some(Fault {
         why: "database: commits do not finish".to_owned(),
         cause: format!(
-            "{}: a commit takes longer than {TIME_LIMIT:?}; the server may have lost its replica or most of its cluster, \
+            "{}: commits do not finish in time; the server may have lost its replica or most of its cluster, \
              or a backup may have locked the tables",
             store.url()
         ),

@@ -138,7 +138,7 @@ impl Transaction {
         let mut statements = Vec::from_iter(customers::insert(&changeset.customer_rows));
         let has_customers = !statements.is_empty();
         statements.extend(records::writes::update(&changeset.rows));
-        statements.extend(log::append(&changeset.entries));
+        statements.extend(self.append_to_log(&changeset.entries));
         statements.extend(holds::writes::write(&changeset.holds));
         match self.execute_all(statements).await {
             Err(error) if has_customers && error.is_unique_violation() => {

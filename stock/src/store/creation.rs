@@ -3,7 +3,7 @@
 use super::conflict::Cause;
 use super::records::writes::{self, NewRow};
 use super::skus::{self, Binding};
-use super::{Creation, Store, StoreError, Transaction, log};
+use super::{Creation, Store, StoreError, Transaction};
 use crate::domain::levels::StockLevels;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -108,7 +108,8 @@ impl Transaction {
         }
         let records: Vec<_> = inserted.into_iter().map(|row| row.record).collect();
         let entries: Vec<_> = records.iter().map(first_entry).map(Into::into).collect();
-        self.execute_all(log::append(&entries)).await?;
+        let statements = self.append_to_log(&entries);
+        self.execute_all(statements).await?;
         Ok(records)
     }
 }

@@ -1,6 +1,7 @@
-//! The databases themselves, apart from any table: servers, sessions, statements, URLs, migrations and backups.
+//! The databases themselves: servers, sessions, statements, URLs, migrations and backups.
 
 pub(crate) mod backup;
+pub(super) mod commits;
 mod literals;
 pub(super) mod migrations;
 pub(super) mod mysql;

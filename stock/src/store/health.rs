@@ -3,46 +3,80 @@
 use std::time::Duration;
 
 use metrics::gauge;
+use tokio::time::{sleep, timeout};
 
+use super::db::commits::Commits;
 use super::db::url::address;
 use super::{DatabaseUrl, Store, StoreError};
 
+/// The usual pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A commit that takes longer counts as hanging.
+/// A slow transaction shortens the pause to this.
+const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A trial commit that takes longer counts as hanging.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Store {
-    /// Keeps the gauges up to date, until the future is dropped.
+    /// Keeps the gauges and [`commits_hang`](Self::commits_hang) up to date, until the future is dropped.
     pub(crate) async fn report_health(&self) {
         let single_host = match &self.url {
-            // Report no host here if the URL lists several, because each of them has a monitor that sets its gauge.
+            // Report no host here if the URL lists several, because their monitors set the gauges of hosts.
             DatabaseUrl::MySql(url) if url.has_several_hosts() => None,
             DatabaseUrl::MySql(url) => Some(address(&url.options)),
             DatabaseUrl::Sqlite(_) => Some("sqlite".to_owned()),
         };
         loop {
-            let checked = match &self.url {
-                DatabaseUrl::MySql(_) => self.try_to_write().await,
-                DatabaseUrl::Sqlite(_) => self.agreed_lock_nodes().await.map(drop),
-            };
+            let checked = self.check_writes().await;
             if let Some(host) = single_host.clone() {
                 let is_up = checked.as_ref().err().is_none_or(leaves_reads_working);
                 gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
+                gauge!("stock_database_primaries").set(f64::from(checked.is_ok()));
             }
-            let is_writable = checked.is_ok() && !self.commits_hang().await;
+            let is_writable = checked.is_ok() && !self.commits_hang();
             gauge!("stock_database_writable").set(f64::from(is_writable));
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.until_next_check().await;
         }
+    }
+
+    /// Whether the server accepts statements, but finishes no commit.
+    pub(crate) fn commits_hang(&self) -> bool {
+        self.transactions.commits().is_some_and(Commits::hang)
+    }
+
+    /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that commits finish.
+    async fn check_writes(&self) -> Result<(), StoreError> {
+        let Some(commits) = self.transactions.commits() else {
+            // Only read from SQLite, where a write would have to wait behind the real writes.
+            return self.agreed_lock_nodes().await.map(drop);
+        };
+        self.try_to_write().await?;
+        if commits.needs_trial() {
+            if self.trial_hangs().await {
+                commits.note_hanging_trial();
+            } else {
+                commits.note_finished_trial();
+            }
+        }
+        Ok(())
     }
 
     /// Whether a trial commit does not finish, or waits in vain behind an earlier trial. Other errors do not count,
     /// because orders need no right on the table of the trial.
-    async fn commits_hang(&self) -> bool {
-        match tokio::time::timeout(COMMIT_TIMEOUT, self.try_commit()).await {
+    async fn trial_hangs(&self) -> bool {
+        match timeout(COMMIT_TIMEOUT, self.try_commit()).await {
             Ok(committed) => committed.is_err_and(|error| error.is_lock_timeout()),
             Err(_) => true,
         }
+    }
+
+    async fn until_next_check(&self) {
+        let Some(commits) = self.transactions.commits() else {
+            return sleep(CHECK_INTERVAL).await;
+        };
+        let slow = timeout(CHECK_INTERVAL, commits.until_slow());
+        let _ = tokio::join!(slow, sleep(MIN_CHECK_INTERVAL));
     }
 }
 

@@ -103,15 +103,18 @@ impl Transaction {
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(self.find(of_requests(ids), entry).await?))
     }
-}
 
-/// The statements that add these entries.
-pub(super) fn append(entries: &[Entry]) -> Vec<Statement<'_>> {
-    let statements = entries.chunks(AT_ONCE).map(|entries| {
-        let rows = Value::Tuples(entries.iter().map(of_entry).collect());
-        Statement::new(&APPEND, [rows]).must_write(entries.len())
-    });
-    statements.collect()
+    /// Returns the statements that add these entries. The caller runs them in this transaction.
+    pub(super) fn append_to_log<'a>(&mut self, entries: &'a [Entry]) -> Vec<Statement<'a>> {
+        if let Some(entry) = entries.last() {
+            self.session.identify_by((&entry.change).into());
+        }
+        let statements = entries.chunks(AT_ONCE).map(|entries| {
+            let rows = Value::Tuples(entries.iter().map(of_entry).collect());
+            Statement::new(&APPEND, [rows]).must_write(entries.len())
+        });
+        statements.collect()
+    }
 }
 
 /// A statement that removes the entries with these numbers.

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use super::conflict::Cause;
 use super::db::statement::{Sql, Statement};
 use super::records::writes;
-use super::{Store, StoreError, Transaction, log};
+use super::{Store, StoreError, Transaction};
 use crate::domain::log::{Entry, LogEntry};
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -76,7 +76,7 @@ impl Transaction {
         }
         let mut statements = vec![Statement::new(&SET_PRODUCTS, []).rows(moves)];
         statements.extend(writes::update(&versions));
-        statements.extend(log::append(&entries));
+        statements.extend(self.append_to_log(&entries));
         self.execute_all(statements).await
     }
 }

@@ -10,20 +10,6 @@ macro_rules! columns {
     };
 }
 
-/// Begins a `SELECT` with a time limit. MariaDB reads the first comment, and MySQL the second.
-macro_rules! select_within {
-    ($wait:ident) => {
-        concat!(
-            "/*M! SET STATEMENT max_statement_time = ",
-            row_wait_millis!($wait),
-            "e-3 FOR */ ",
-            "SELECT /*+ MAX_EXECUTION_TIME(",
-            row_wait_millis!($wait),
-            ") */ "
-        )
-    };
-}
-
 /// Makes the statements that read records by their keys.
 macro_rules! by_keys {
     ($lock:literal) => {
@@ -59,7 +45,7 @@ use super::{MAX_PAGE, PageSize, Store, StoreError, Transaction};
 use crate::domain::hold::Held;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
-use crate::timing::row_wait_millis;
+use crate::timing::select_within;
 
 const READ: ByKeys = by_keys!("");
 const LOCK: ByKeys = by_keys!("FOR UPDATE");

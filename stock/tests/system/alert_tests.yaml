@@ -114,6 +114,25 @@ tests:
       - eval_time: 15m
         alertname: StockDatabaseRejectsWrites
         exp_alerts: []
+  - name: a switchover succeeds, and later a replica is left writable
+    interval: 1m
+    input_series:
+      - series: stock_database_primaries{instance="a"}
+        values: 1 2 1+0x7 2+0x20
+      - series: stock_database_primaries{instance="b"}
+        values: 1+0x30
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockDatabaseHasSeveralPrimaries
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: StockDatabaseHasSeveralPrimaries
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseHasSeveralPrimaries
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "2 hosts of the database take writes" }
   - name: a failover succeeds, and later no replica is promoted
     interval: 1m
     input_series:

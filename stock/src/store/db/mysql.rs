@@ -26,6 +26,7 @@ use self::hosts::Hosts;
 use self::pool::Link;
 use self::status::Status;
 use self::topology::Topology;
+use super::commits::Commits;
 use super::setbacks::Setbacks;
 use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use super::url::MySqlUrl;
@@ -52,6 +53,7 @@ pub(in crate::store) struct Server {
     chosen: watch::Receiver<Chosen>,
     purpose: Purpose,
     access: Access,
+    pub(super) commits: Commits,
     /// Follows the writing host, or the addresses of a single one. Also reloads the certificates.
     task: Arc<AbortOnDropHandle<()>>,
 }
@@ -110,9 +112,10 @@ pub(super) async fn open(
     access: Access,
     setbacks: &Setbacks,
 ) -> Result<[Server; 2], StoreError> {
+    let commits = Commits::default();
     let (chosen, follow) = if url.has_several_hosts() {
         let hosts = Hosts::open(url, access, setbacks.clone()).await?;
-        (hosts.chosen(), hosts.follow().boxed())
+        (hosts.chosen(), hosts.follow(commits.clone()).boxed())
     } else {
         let (mut connection, options) = reach(&url.options).await?;
         check_server(&mut connection).await?;
@@ -131,6 +134,7 @@ pub(super) async fn open(
         chosen: chosen.clone(),
         purpose,
         access,
+        commits: commits.clone(),
         task: task.clone(),
     }))
 }

@@ -2,6 +2,8 @@
 
 use sqlx::sqlite::SqlitePool;
 
+#[cfg(feature = "service")]
+use super::commits::Commits;
 use super::session::Session;
 use super::setbacks::Setbacks;
 use super::url::DatabaseUrl;
@@ -34,10 +36,19 @@ impl Pool {
         Ok(match self {
             Self::MySql(server) => {
                 let (connection, connections) = Box::pin(server.acquire()).await?;
-                Session::mysql(connection, connections)
+                Session::mysql(connection, connections, server.commits.clone())
             }
             Self::Sqlite(pool) => Session::sqlite(Box::pin(pool.acquire()).await?),
         })
+    }
+
+    /// `None` for SQLite, whose commits wait for no other server.
+    #[cfg(feature = "service")]
+    pub(in crate::store) fn commits(&self) -> Option<&Commits> {
+        match self {
+            Self::MySql(server) => Some(&server.commits),
+            Self::Sqlite(_) => None,
+        }
     }
 
     /// How many connections can be in use at once.

@@ -4,16 +4,18 @@
 //! closed, and the database rolls back. A pool would wait until it can be used again, which may never happen.
 
 mod exchange;
+mod watch;
 
 use std::time::Duration;
 
-use futures_util::future::OptionFuture;
 use sqlx::Executor as _;
 use sqlx::mysql::MySql;
 use sqlx::pool::PoolConnection;
 use sqlx::sqlite::Sqlite;
 
 pub(in crate::store) use self::exchange::Response;
+use self::watch::Watch;
+use super::commits::{Commits, EntryId};
 use super::mysql::Connections;
 use super::row::Row;
 use super::statement::Statement;
@@ -45,23 +47,33 @@ pub(in crate::store) struct Session {
     /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first one.
     is_used: bool,
     is_reusable: bool,
+    /// `None` for SQLite.
+    commits: Option<Commits>,
+    /// A log entry that the transaction writes.
+    entry: Option<EntryId>,
 }
 
 impl Session {
-    pub(super) fn mysql(connection: PoolConnection<MySql>, server: Connections) -> Self {
-        Self::new(Driver::MySql(connection, server))
+    pub(super) fn mysql(
+        connection: PoolConnection<MySql>,
+        server: Connections,
+        commits: Commits,
+    ) -> Self {
+        Self::new(Driver::MySql(connection, server), Some(commits))
     }
 
     pub(super) fn sqlite(connection: PoolConnection<Sqlite>) -> Self {
-        Self::new(Driver::Sqlite(connection))
+        Self::new(Driver::Sqlite(connection), None)
     }
 
-    fn new(driver: Driver) -> Self {
+    fn new(driver: Driver, commits: Option<Commits>) -> Self {
         Self {
             driver,
             is_transaction: false,
             is_used: false,
             is_reusable: false,
+            commits,
+            entry: None,
         }
     }
 
@@ -87,7 +99,8 @@ impl Session {
         if statements.is_empty() {
             return Ok(Vec::new());
         }
-        let responses = unless(self.abandoned(), self.send_with_retry(statements)).await;
+        let watch = self.watch();
+        let responses = watch.over(self.send_with_retry(statements)).await;
         responses.inspect_err(|error| self.note(error))
     }
 
@@ -155,7 +168,7 @@ impl Session {
     pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
         self.is_used = true;
         let text = sqlx::AssertSqlSafe(text);
-        let abandoned = self.abandoned();
+        let watch = self.watch();
         let found = async {
             Ok(match &mut self.driver {
                 Driver::MySql(connection, _) => {
@@ -168,7 +181,7 @@ impl Session {
                 }
             })
         };
-        let found = unless(abandoned, found).await;
+        let found = watch.over(found).await;
         found.inspect_err(|error| self.note(error))
     }
 
@@ -181,6 +194,11 @@ impl Session {
         let level = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
         self.text(format!("{level};{}", literals::filled(statement)))
             .await
+    }
+
+    /// Names a log entry of this transaction, by which its commit can be found on another host.
+    pub(in crate::store) fn identify_by(&mut self, entry: EntryId) {
+        self.entry = Some(entry);
     }
 
     /// Ends the transaction that [`begin`](Self::begin) began.
@@ -200,7 +218,12 @@ impl Session {
             self.run(statements).await?;
             "COMMIT".to_owned()
         };
-        self.end(text, DATABASE_TIMEOUT).await
+        let noted = self.commits.clone().zip(self.entry.take());
+        self.end(text, DATABASE_TIMEOUT).await?;
+        if let Some((commits, entry)) = noted {
+            commits.note(entry);
+        }
+        Ok(())
     }
 
     /// Undoes the transaction that [`begin`](Self::begin) began.
@@ -210,7 +233,7 @@ impl Session {
 
     async fn end(mut self, text: String, limit: Duration) -> Result<(), StoreError> {
         let text = sqlx::AssertSqlSafe(text);
-        let abandoned = self.abandoned();
+        let watch = self.watch();
         let ended = async {
             match &mut self.driver {
                 // Send nothing if the transaction has run no statement, because the server does not know of it yet.
@@ -224,7 +247,7 @@ impl Session {
             }
             Ok(())
         };
-        let ended = unless(abandoned, ended).await;
+        let ended = watch.over(ended).await;
         ended.inspect_err(|error| self.note(error))?;
         self.back();
         Ok(())
@@ -243,11 +266,13 @@ impl Session {
         }
     }
 
-    /// Resolves when the instance gives up the host of this connection. SQLite has no host.
-    fn abandoned(&self) -> Option<impl Future<Output = StoreError> + use<>> {
-        match &self.driver {
-            Driver::MySql(_, server) => Some(server.abandoned()),
-            Driver::Sqlite(_) => None,
+    fn watch(&self) -> Watch<impl Future<Output = StoreError> + use<>> {
+        Watch {
+            abandoned: match &self.driver {
+                Driver::MySql(_, server) => Some(server.abandoned()),
+                Driver::Sqlite(_) => None,
+            },
+            commits: self.commits.clone().filter(|_| self.is_transaction),
         }
     }
 
@@ -255,18 +280,6 @@ impl Session {
         if let Driver::MySql(_, server) = &self.driver {
             server.rejections.note(error);
         }
-    }
-}
-
-/// Awaits a response, unless the host is abandoned first. Nothing is sent to an abandoned host.
-async fn unless<T>(
-    abandoned: Option<impl Future<Output = StoreError>>,
-    response: impl Future<Output = Result<T, StoreError>>,
-) -> Result<T, StoreError> {
-    tokio::select! {
-        biased;
-        Some(error) = OptionFuture::from(abandoned) => Err(error),
-        response = response => response,
     }
 }
 

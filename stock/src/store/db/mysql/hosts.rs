@@ -4,28 +4,31 @@
 //! end at once. A lost COMMIT is then looked up on the new host.
 
 mod choice;
+mod doubt;
+mod host;
 mod monitor;
+mod report;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use metrics::gauge;
 use sqlx::mysql::MySqlConnectOptions;
 use tokio::sync::watch;
 
 use self::choice::{Choice, Chooser};
+use self::doubt::{DEMOTE, Doubt};
+use self::host::Check;
 use self::monitor::Monitor;
 use super::Chosen;
 use super::connect::Mode;
 use super::pool::Link;
+use crate::store::db::commits::Commits;
 use crate::store::db::setbacks::Setbacks;
 use crate::store::db::url::{MySqlUrl, address};
 use crate::store::{Access, StoreError};
-
-/// Of two hosts that take writes, one must be silent for this long before the other is used. It may be the right one.
-const SPLIT_BRAIN_GRACE: Duration = Duration::from_secs(5);
 
 /// The hosts of a URL.
 pub(super) struct Hosts {
@@ -45,10 +48,11 @@ impl Hosts {
         let hosts = url.hosts();
         let monitors = hosts.iter().cloned().enumerate().map(Monitor::new);
         let mut monitors: Vec<_> = monitors.collect();
-        let statuses = join_all(monitors.iter_mut().map(Monitor::check)).await;
-        let chooser = Chooser::new(statuses.iter().map(|status| status.clone().ok()));
+        let reports = join_all(monitors.iter_mut().map(|monitor| monitor.check(&[]))).await;
+        let checks = reports.iter().cloned();
+        let chooser = Chooser::new(checks.map(|it| it.map_or(Check::Failed, Check::Responded)));
         let Some(choice) = chooser.choice() else {
-            let error = statuses.into_iter().find_map(Result::err);
+            let error = reports.into_iter().find_map(Result::err);
             return Err(error.unwrap_or_else(|| unavailable("no Galera node is synced".into())));
         };
         let pools = Pools {
@@ -69,35 +73,43 @@ impl Hosts {
     }
 
     /// Runs until the task is aborted. A silent host does not delay the checks of the others.
-    pub(super) async fn follow(mut self) {
+    pub(super) async fn follow(mut self, commits: Commits) {
         let monitors = std::mem::take(&mut self.monitors).into_iter();
-        let mut checks: FuturesUnordered<_> = monitors.map(Monitor::check_later).collect();
-        while let Some((monitor, status)) = checks.next().await {
-            let has_two_writers = matches!(self.chooser.choice(), Some(Choice::Neither(_)));
-            let host = monitor.host;
-            let is_past_grace = |since: Instant| since.elapsed() >= SPLIT_BRAIN_GRACE;
-            if monitor.silent_since.is_some_and(is_past_grace) {
-                self.update(|chooser| chooser.note_stopped(host));
-            } else if status.is_some() || !has_two_writers || is_past_grace(monitor.responded) {
-                self.update(|chooser| chooser.note(host, status));
-            }
-            checks.push(monitor.check_later());
+        let checks = monitors.map(|monitor| monitor.check_later(self.chooser.wanted()));
+        let mut checks: FuturesUnordered<_> = checks.collect();
+        while let Some((monitor, check)) = checks.next().await {
+            let before = self.chooser.choice().cloned();
+            let known = self.chooser.doubts();
+            self.chooser.note_commits(commits.take_recent());
+            self.chooser.note(monitor.host, check);
+            self.report(&known);
+            self.move_from(before);
+            checks.push(monitor.check_later(self.chooser.wanted()));
         }
     }
 
-    /// Lets the chooser take in a check, and moves the connections if its choice changes.
-    fn update(&mut self, note: impl FnOnce(&mut Chooser)) {
-        let before = self.chooser.choice().cloned();
-        let known = self.chooser.stale_writers();
-        note(&mut self.chooser);
-        let stale = self.chooser.stale_writers().into_iter();
-        for host in stale.filter(|host| !known.contains(host)) {
+    /// Tells the operator of hosts that take writes and are not used, unless the reason is `known`.
+    fn report(&self, known: &[(usize, Doubt)]) {
+        let primaries = u32::try_from(self.chooser.primaries()).unwrap_or(u32::MAX);
+        gauge!("stock_database_primaries").set(primaries);
+        let doubts = self.chooser.doubts().into_iter();
+        let is_tie = matches!(self.chooser.choice(), Some(Choice::Neither(_)));
+        for (host, doubt) in doubts.filter(|doubt| !known.contains(doubt)) {
+            // A tie has a message of its own.
+            if is_tie && doubt == Doubt::OtherHostMayWrite {
+                continue;
+            }
             tracing::warn!(
                 host = address(&self.pools.hosts[host]),
-                "a second host takes writes, and is not used; if it is a former primary, make it a read-only replica. \
-                 If it is the new primary, make both hosts read-only for two seconds, and then only this one writable"
+                reason = %doubt,
+                "a second host takes writes, and is not used. If it is a replica or outdated, {DEMOTE}. If it is the \
+                 new primary, stop the old one, and then make the new one read-only for two seconds"
             );
         }
+    }
+
+    /// Moves the connections if the choice has changed.
+    fn move_from(&mut self, before: Option<Choice>) {
         let choice = self.chooser.choice();
         let Some(choice) = choice.filter(|choice| Some(*choice) != before.as_ref()) else {
             return;
@@ -134,7 +146,8 @@ impl Pools {
             Choice::Neither(hosts) => {
                 let [first, second] = hosts.map(|host| address(&self.hosts[host]));
                 let reason = format!(
-                    "{first} and {second} both take writes, so neither is used; make the outdated one read-only, or stop it"
+                    "{first} and {second} both take writes, so neither is used; find the replica or the outdated one, and \
+                     {DEMOTE}"
                 );
                 tracing::error!("{reason}");
                 return Err(unavailable(reason));

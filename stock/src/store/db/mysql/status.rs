@@ -25,6 +25,7 @@ pub(super) struct Status {
     pub(super) name: String,
     /// Its group in Group Replication.
     pub(super) group: Option<String>,
+    pub(super) is_galera: bool,
     /// Whether it is a Galera node that sends its state to another one, or catches up after a transfer. Its sessions wait
     /// for the changes that it has not applied yet, so it is correct, but may be slow.
     pub(super) is_donor: bool,
@@ -68,6 +69,7 @@ impl Status {
             role,
             name: cluster.unwrap_or_else(|| server_name(&found)),
             group: group.map(str::to_owned),
+            is_galera,
             is_donor,
         })
     }

@@ -1,5 +1,15 @@
-//! Decides which of several hosts an instance uses. Hosts are named by their place in the URL.
+//! Decides which of several hosts an instance uses, without I/O. Hosts are named by their place in the URL.
+//!
+//! An instance stays on its writer while that host takes writes. A replica that becomes writable after the writer has
+//! failed was promoted, and is used at once. A host that takes writes *beside* another one is a *rival* of that host. It
+//! may have been promoted early, but it may also be an operator's mistake. So it must pass [`Chooser::doubt`].
 
+use std::collections::{BTreeSet, VecDeque};
+
+use super::doubt::Doubt;
+use super::host::{Check, Host, Writing};
+use super::report::Replication;
+use crate::store::db::commits::{EntryId, RECENT_COMMITS};
 use crate::store::db::mysql::status::{Role, Status};
 
 /// The host in use.
@@ -27,67 +37,24 @@ pub(super) struct Chooser {
     last_writer: Option<(usize, String)>,
     /// Whether the chosen writer has taken writes at each check since it was chosen.
     is_settled: bool,
-}
-
-#[derive(Debug, Default)]
-struct Host {
-    /// `None` if it does not respond.
-    status: Option<Status>,
-    standing: Standing,
-    /// Whether it was read-only, and has responded to each check since.
-    was_replica: bool,
-}
-
-/// Whether a host may lack changes. It is trusted again when it is read-only, as a replica is.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Standing {
-    #[default]
-    Trusted,
-    /// It has taken writes beside the writer. It may be a promoted replica, or a former primary.
-    Rival,
-    /// This instance has written to it, and later to another host.
-    FormerPrimary,
-}
-
-impl Host {
-    fn note(&mut self, status: Option<Status>) {
-        match status.as_ref().map(|status| status.role) {
-            Some(Role::ReadOnly) => {
-                self.standing = Standing::Trusted;
-                self.was_replica = true;
-            }
-            Some(Role::Writer) => {}
-            Some(Role::NotSynced) | None => self.was_replica = false,
-        }
-        self.status = status;
-    }
-
-    /// Its name, while it takes writes.
-    fn writes_as(&self) -> Option<&String> {
-        let status = self.status.as_ref()?;
-        (status.role == Role::Writer).then_some(&status.name)
-    }
-
-    fn suspect(&mut self) {
-        if self.standing == Standing::Trusted {
-            self.standing = Standing::Rival;
-        }
-    }
+    /// The latest commits of this instance on `last_writer`.
+    commits: VecDeque<EntryId>,
 }
 
 impl Chooser {
-    /// Begins with the status of each host.
-    pub(super) fn new(statuses: impl IntoIterator<Item = Option<Status>>) -> Self {
-        let host = |status| {
+    /// Begins with a check of each host.
+    pub(super) fn new(checks: impl IntoIterator<Item = Check>) -> Self {
+        let host = |check| {
             let mut host = Host::default();
-            host.note(status);
+            host.note(check);
             host
         };
         let mut chooser = Self {
-            hosts: statuses.into_iter().map(host).collect(),
+            hosts: checks.into_iter().map(host).collect(),
             choice: None,
             last_writer: None,
             is_settled: false,
+            commits: VecDeque::new(),
         };
         chooser.choose();
         chooser
@@ -103,68 +70,57 @@ impl Chooser {
             .any(|(found, status)| found == host && !status.is_donor)
     }
 
+    /// How many hosts take writes. The nodes of a Galera cluster count as one.
+    pub(super) fn primaries(&self) -> usize {
+        BTreeSet::from_iter(self.hosts.iter().filter_map(Host::writes_as)).len()
+    }
+
     /// The hosts that take writes, and must not be used all the same.
-    pub(super) fn stale_writers(&self) -> Vec<usize> {
-        let writers = self.with_role(Role::Writer).map(|(host, _)| host);
-        writers
-            .filter(|host| self.hosts[*host].standing != Standing::Trusted)
-            .collect()
+    pub(super) fn doubts(&self) -> Vec<(usize, Doubt)> {
+        let writers = self.with_role(Role::Writer);
+        let doubted = writers.filter_map(|(host, _)| Some((host, self.doubt(host)?)));
+        doubted.collect()
+    }
+
+    /// The log entries that the next checks must look for. None are needed without a rival.
+    pub(super) fn wanted(&self) -> Vec<EntryId> {
+        if self.hosts.iter().all(|host| host.rivals.is_empty()) {
+            return Vec::new();
+        }
+        self.seen()
+    }
+
+    /// Takes in commits of this instance.
+    pub(super) fn note_commits(&mut self, commits: impl IntoIterator<Item = EntryId>) {
+        self.commits.extend(commits);
+        let excess = self.commits.len().saturating_sub(RECENT_COMMITS);
+        self.commits.drain(..excess);
     }
 
     /// Takes in the result of a check.
-    pub(super) fn note(&mut self, host: usize, status: Option<Status>) {
-        if self.is_last_writer(host) {
-            let role = status.as_ref().map(|status| status.role);
-            match (role, self.settled_writer().cloned()) {
-                (Some(Role::ReadOnly), _) => self.trust_promoted_replicas(),
-                // The host that this instance writes to has just confirmed that it is still writable. So any other
-                // writable host outside its cluster is a second primary, and must not be trusted. Without this
-                // confirmation, the other host could be the result of a normal failover.
-                (Some(Role::Writer), Some(writer)) => self.suspect_rivals_of(&writer),
-                _ => {}
-            }
+    pub(super) fn note(&mut self, host: usize, check: Check) {
+        self.hosts[host].note(check);
+        if self.is_last_writer(host) && self.is_settled && self.writer_is_up() {
+            self.confirm(host);
         }
-        self.hosts[host].note(status);
         self.choose();
     }
 
-    /// Takes in a failed check of a host that has been silent for so long that it counts as stopped.
-    pub(super) fn note_stopped(&mut self, host: usize) {
-        if self.is_last_writer(host) {
-            self.trust_promoted_replicas();
-        }
-        self.note(host, None);
-    }
-
-    fn is_last_writer(&self, host: usize) -> bool {
-        matches!(self.last_writer, Some((writer, _)) if writer == host)
-    }
-
-    /// A replica may be made writable before the writer steps down or is stopped. A host that came back writable after
-    /// an outage is no such successor: it lacks the changes that were made meanwhile.
-    fn trust_promoted_replicas(&mut self) {
-        for host in &mut self.hosts {
-            if host.standing == Standing::Rival && host.was_replica {
-                host.standing = Standing::Trusted;
-            }
-        }
-    }
-
-    fn suspect_rivals_of(&mut self, writer: &str) {
+    /// The writer has confirmed that it still takes writes, so any other writable host outside its cluster is a rival.
+    /// Without this confirmation, the other host could be the result of a normal failover.
+    fn confirm(&mut self, writer: usize) {
+        let name = self.hosts[writer].writes_as().cloned();
         for host in &mut self.hosts {
             match host.writes_as() {
-                // Trust a node of the writer's own cluster, because it has all of the writer's changes.
-                Some(name) if name == writer => host.standing = Standing::Trusted,
-                Some(_) => host.suspect(),
+                Some(other) if Some(other) == name.as_ref() => host.trust(),
+                Some(_) => host.rivals = BTreeSet::from([writer]),
                 None => {}
             }
         }
-    }
-
-    /// The name of the chosen writer, while it takes writes.
-    fn settled_writer(&self) -> Option<&String> {
-        let (host, name) = self.last_writer.as_ref()?;
-        (self.is_settled && self.hosts[*host].writes_as() == Some(name)).then_some(name)
+        // The writer itself lacks these commits after a restore. Then no other host needs them.
+        if self.hosts[writer].is_incomplete() {
+            self.commits.clear();
+        }
     }
 
     fn choose(&mut self) {
@@ -173,36 +129,47 @@ impl Chooser {
         let Some(choice) = writer.or_else(|| self.reader()) else {
             return;
         };
-        if let Choice::Writer { host, status } = &choice {
-            self.note_writer(*host, &status.name);
+        match &choice {
+            Choice::Writer { host, status } => self.note_writer(*host, &status.name),
+            Choice::Neither(_) => self.note_tie(),
+            Choice::Reader { .. } => {}
         }
         self.choice = Some(choice);
     }
 
     /// Distrusts the hosts that lose against this writer, because they will lack its changes.
     fn note_writer(&mut self, writer: usize, name: &str) {
-        if let Some(Choice::Neither(both)) = self.choice {
-            for host in both {
-                self.hosts[host].suspect();
-            }
-        }
         if let Some((former, former_name)) = self.last_writer.replace((writer, name.to_owned()))
             && former_name != name
         {
-            self.hosts[former].standing = Standing::FormerPrimary;
+            self.hosts[former].is_former_primary = true;
+            self.commits.clear();
         }
-        self.hosts[writer].standing = Standing::Trusted;
+        for host in &mut self.hosts {
+            host.has_news = false;
+            if !host.rivals.is_empty() {
+                host.rivals = BTreeSet::from([writer]);
+            }
+        }
+        self.hosts[writer].trust();
     }
 
-    /// The choice among the hosts that take writes. A settled writer yields only to a node of its own cluster: the first
-    /// one that is synced, or else the first donor.
+    /// Makes the hosts between which the instance cannot choose rivals of each other.
+    fn note_tie(&mut self) {
+        let tied = Vec::from_iter(self.candidates().map(|(host, _)| host));
+        for &host in &tied {
+            let others = tied.iter().filter(|other| **other != host);
+            self.hosts[host].rivals.extend(others);
+        }
+    }
+
+    /// The choice among the hosts that take writes. Of a Galera cluster, it is the first node that is synced, or else the
+    /// first donor.
     fn writer(&self) -> Option<Choice> {
-        let settled = self.settled_writer();
-        let standing = |host: usize| self.hosts[host].standing;
-        let writers = self.with_role(Role::Writer);
-        let writers: Vec<_> = writers
-            .filter(|(host, _)| standing(*host) != Standing::FormerPrimary)
-            .filter(|(_, status)| settled.is_none_or(|name| *name == status.name))
+        let incumbent = self.incumbent();
+        let writers: Vec<_> = self
+            .candidates()
+            .filter(|(_, status)| incumbent.is_none_or(|name| *name == status.name))
             .collect();
         let (first, first_status) = *writers.first()?;
         let mut others = writers.iter();
@@ -211,10 +178,87 @@ impl Chooser {
         }
         let (host, status) = writers
             .into_iter()
-            .filter(|(host, _)| standing(*host) == Standing::Trusted)
+            .filter(|(host, _)| incumbent.is_some() || self.doubt(*host).is_none())
             .min_by_key(|(_, status)| status.is_donor)?;
         let status = status.clone();
         Some(Choice::Writer { host, status })
+    }
+
+    /// The name of the last writer, if it takes writes and keeps its place against other hosts that do.
+    fn incumbent(&self) -> Option<&String> {
+        let (writer, name) = self.last_writer.as_ref()?;
+        let keeps_place = self.writer_is_up() && (self.is_settled || self.may_return(*writer));
+        keeps_place.then_some(name)
+    }
+
+    /// Whether the last writer can go on beside its rivals after an outage. It cannot if other instances may have moved to
+    /// one of them, or if one of them has got changes that the writer lacks.
+    fn may_return(&self, writer: usize) -> bool {
+        let is_no_successor = |host: &Host| {
+            let looks_promoted = host.was_replica
+                && host.replication == Replication::Stopped
+                && !host.is_incomplete();
+            host.rivals.contains(&writer) && !looks_promoted
+        };
+        let others = self.candidates().map(|(host, _)| &self.hosts[host]);
+        let others = Vec::from_iter(others.filter(|host| !host.is_one_with(&self.hosts[writer])));
+        !others.is_empty()
+            && others.into_iter().all(is_no_successor)
+            && !self.hosts[writer].is_incomplete()
+    }
+
+    /// Why this host must not be used, although it takes writes.
+    fn doubt(&self, host: usize) -> Option<Doubt> {
+        let this = &self.hosts[host];
+        if this.is_former_primary {
+            return Some(Doubt::FormerPrimary);
+        }
+        let mut rivals = this.rivals.iter();
+        let doubt = rivals.find_map(|rival| self.doubt_beside(this, *rival));
+        doubt.or_else(|| {
+            // A replica can restart writable during an outage of the writer. Then the two were never seen side by side.
+            let writer = &self.hosts[self.last_writer.as_ref()?.0];
+            let has_restarted = !this.was_replica && writer.writing != Writing::SteppedDown;
+            (has_restarted && this.follows(writer)).then_some(Doubt::Replicates)
+        })
+    }
+
+    /// Why `host` must not replace a host beside which it has taken writes.
+    fn doubt_beside(&self, host: &Host, rival: usize) -> Option<Doubt> {
+        let other = &self.hosts[rival];
+        match other.writing {
+            _ if host.is_one_with(other) => None,
+            Writing::Possible => Some(Doubt::OtherHostMayWrite),
+            ended if self.is_last_writer(rival) => self.doubt_as_successor(host, ended),
+            // The instance has used neither host, so either may be the outdated one. The operator has now named it.
+            Writing::SteppedDown => None,
+            // The other host may have been stopped as the outdated one, but it may also be the primary in a restart.
+            Writing::Interrupted if host.follows(other) => Some(Doubt::Replicates),
+            Writing::Interrupted => {
+                let is_behind = host.is_incomplete() && !other.is_incomplete();
+                is_behind.then_some(Doubt::MayLackChanges)
+            }
+        }
+    }
+
+    /// Why a rival must not replace the last writer, whose writes have ended in this way.
+    fn doubt_as_successor(&self, host: &Host, ended: Writing) -> Option<Doubt> {
+        if !host.was_replica {
+            return Some(Doubt::NotPromoted);
+        }
+        match (ended, host.replication) {
+            (Writing::Interrupted, Replication::Running) => Some(Doubt::Replicates),
+            (Writing::Interrupted, Replication::Unknown) => Some(Doubt::MayReplicate),
+            _ => (!host.has_all(&self.seen())).then_some(Doubt::MayLackChanges),
+        }
+    }
+
+    /// The latest changes that this instance has seen. A host that has these has the earlier ones too.
+    fn seen(&self) -> Vec<EntryId> {
+        let hosts = self.hosts.iter().enumerate();
+        let in_use = hosts.filter(|(place, host)| self.is_last_writer(*place) || host.has_news);
+        let newest = in_use.filter_map(|(_, host)| host.newest.as_ref());
+        self.commits.iter().chain(newest).cloned().collect()
     }
 
     /// The host for reads while none takes writes. An instance keeps its host, because a replica may have older records.
@@ -230,12 +274,30 @@ impl Chooser {
         Some(Choice::Reader { host, status })
     }
 
+    fn is_last_writer(&self, host: usize) -> bool {
+        matches!(self.last_writer, Some((writer, _)) if writer == host)
+    }
+
+    /// Whether the last writer takes writes, and is still the same server.
+    fn writer_is_up(&self) -> bool {
+        let mut writer = self.last_writer.iter();
+        writer.any(|(host, name)| self.hosts[*host].writes_as() == Some(name))
+    }
+
+    /// The hosts that take writes, except for former primaries.
+    fn candidates(&self) -> impl Iterator<Item = (usize, &Status)> {
+        let writers = self.with_role(Role::Writer);
+        writers.filter(|(host, _)| !self.hosts[*host].is_former_primary)
+    }
+
     fn with_role(&self, role: Role) -> impl Iterator<Item = (usize, &Status)> {
         let hosts = self.hosts.iter().enumerate();
-        let responding = hosts.filter_map(|(place, host)| Some((place, host.status.as_ref()?)));
+        let responding = hosts.filter_map(|(place, host)| Some((place, host.status()?)));
         responding.filter(move |(_, status)| status.role == role)
     }
 }
 
+#[cfg(test)]
+mod simulation;
 #[cfg(test)]
 mod tests;

@@ -5,8 +5,11 @@ use std::time::{Duration, Instant};
 use metrics::gauge;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 
+use super::host::Check;
+use super::report::Report;
 use crate::error_chain::chain;
 use crate::store::StoreError;
+use crate::store::db::commits::EntryId;
 use crate::store::db::mysql::backoff::{Backoff, is_rejection};
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect;
@@ -20,13 +23,14 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A host that needs longer for a check counts as silent.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 
+/// A host that is silent for this long counts as stopped. Until then, other instances may still use it.
+const SPLIT_BRAIN_GRACE: Duration = Duration::from_secs(5);
+
 /// Has a connection of its own. A restart of the server breaks the connection, so it is always noticed.
 pub(super) struct Monitor {
     pub(super) host: usize,
-    /// When a check last succeeded.
-    pub(super) responded: Instant,
     /// Since when the host has said nothing, not even an error. A host that rejects this instance may serve others.
-    pub(super) silent_since: Option<Instant>,
+    silent_since: Option<Instant>,
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
     is_failing: bool,
@@ -37,7 +41,6 @@ impl Monitor {
     pub(super) fn new((host, options): (usize, MySqlConnectOptions)) -> Self {
         Self {
             host,
-            responded: Instant::now(),
             silent_since: None,
             options,
             connection: None,
@@ -46,33 +49,42 @@ impl Monitor {
         }
     }
 
-    pub(super) async fn check_later(mut self) -> (Self, Option<Status>) {
+    /// Checks the host after a pause, and looks for these entries in its log.
+    pub(super) async fn check_later(mut self, wanted: Vec<EntryId>) -> (Self, Check) {
         tokio::time::sleep(self.backoff.pause()).await;
-        let status = self.check().await.ok();
-        (self, status)
+        let report = self.check(&wanted).await;
+        let mut silent_since = self.silent_since.iter();
+        let check = match report {
+            Ok(report) => Check::Responded(report),
+            Err(_) if silent_since.any(|it| it.elapsed() >= SPLIT_BRAIN_GRACE) => Check::Stopped,
+            Err(_) => Check::Failed,
+        };
+        (self, check)
     }
 
-    pub(super) async fn check(&mut self) -> Result<Status, StoreError> {
+    pub(super) async fn check(&mut self, wanted: &[EntryId]) -> Result<Report, StoreError> {
         let began = Instant::now();
-        let status = self.status().await;
-        let is_silent = status.as_ref().is_err_and(|error| !is_response(error));
+        let report = self.report(wanted).await;
+        let is_silent = report.as_ref().is_err_and(|error| !is_response(error));
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(began));
         let host = address(&self.options);
-        self.backoff.note(status.as_ref().err());
+        self.backoff.note(report.as_ref().err());
         // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS handshake, because a
         // host that was down can come back with a wrong certificate. Only such a rejection lengthens the backoff's pause.
-        if let Err(error) = &status
+        if let Err(error) = &report
             && (!self.is_failing || self.backoff.pause() > CHECK_INTERVAL)
         {
             tracing::warn!(host, error = %chain(error), "a database host cannot be used");
         }
-        self.is_failing = status.is_err();
-        let is_up = status.as_ref().is_ok_and(|it| it.role != Role::NotSynced);
+        self.is_failing = report.is_err();
+        let is_up = report
+            .as_ref()
+            .is_ok_and(|it| it.status.role != Role::NotSynced);
         gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
-        status
+        report
     }
 
-    async fn status(&mut self) -> Result<Status, StoreError> {
+    async fn report(&mut self, wanted: &[EntryId]) -> Result<Report, StoreError> {
         let mut connection = if let Some(connection) = self.connection.take() {
             connection
         } else {
@@ -81,9 +93,9 @@ impl Monitor {
             connection
         };
         let status = within(CHECK_TIMEOUT, Status::of(&mut connection)).await?;
+        let report = within(CHECK_TIMEOUT, Report::of(&mut connection, status, wanted)).await?;
         self.connection = Some(connection);
-        self.responded = Instant::now();
-        Ok(status)
+        Ok(report)
     }
 }
 

@@ -2,36 +2,46 @@
 //!
 //! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `x` has been silent for the grace.
 //! `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is joining, and `H` a node of another cluster.
+//! `F` takes writes and replicates, and `U` takes writes and does not show whether it replicates. All logs are empty.
 
 use super::*;
+use crate::store::db::mysql::hosts::report::{Log, Report};
 
-fn status(host: usize, letter: char) -> Option<Status> {
+fn check(host: usize, letter: char) -> Check {
     let (role, name) = match letter {
-        'W' => (Role::Writer, host.to_string()),
+        'W' | 'F' | 'U' => (Role::Writer, host.to_string()),
         'r' => (Role::ReadOnly, host.to_string()),
         'G' | 'H' => (Role::Writer, letter.to_string()),
         'd' => (Role::Writer, "G".to_owned()),
         'j' => (Role::NotSynced, "G".to_owned()),
-        _ => return None,
+        'x' => return Check::Stopped,
+        _ => return Check::Failed,
     };
-    Some(Status {
-        role,
-        name,
-        group: None,
-        is_donor: letter == 'd',
+    let is_galera = "GHdj".contains(letter);
+    Check::Responded(Report {
+        status: Status {
+            role,
+            name,
+            group: None,
+            is_galera,
+            is_donor: letter == 'd',
+        },
+        replication: match letter {
+            'W' => Replication::Stopped,
+            'F' => Replication::Running,
+            _ => Replication::Unknown,
+        },
+        log: (!is_galera).then(Log::default),
     })
 }
 
 #[track_caller]
 fn assert_history(steps: &[(&'static str, &str)]) {
-    let statuses = |hosts: &'static str| hosts.char_indices().map(|(host, it)| status(host, it));
-    let mut chooser = Chooser::new(statuses(steps[0].0));
+    let checks = |hosts: &'static str| hosts.char_indices().map(|(host, it)| check(host, it));
+    let mut chooser = Chooser::new(checks(steps[0].0));
     for (hosts, expected) in steps {
-        for (host, letter) in hosts.char_indices() {
-            match letter {
-                'x' => chooser.note_stopped(host),
-                _ => chooser.note(host, status(host, letter)),
-            }
+        for (host, check) in checks(hosts).enumerate() {
+            chooser.note(host, check);
         }
         let choice = match chooser.choice() {
             Some(Choice::Writer { host, .. }) => format!("write {host}"),
@@ -92,6 +102,63 @@ fn a_replica_that_was_promoted_beside_the_primary_is_used_once_the_primary_is_go
 }
 
 #[test]
+fn a_replica_that_may_still_replicate_follows_only_a_running_primary() {
+    for [beside, silent, stopped, read_only] in [["WF", "-F", "xF", "rF"], ["WU", "-U", "xU", "rU"]]
+    {
+        let forgotten = [("Wr", "write 0"), (beside, "write 0"), (beside, "write 0")];
+        for rest in [
+            &[(read_only, "write 1")][..],
+            &[
+                (silent, "write 0"),
+                (read_only, "read 0"),
+                (beside, "write 0"),
+            ],
+            &[(stopped, "write 0"), (beside, "write 0")],
+            // The operator finishes the promotion, or makes the replica read-only for a moment.
+            &[(stopped, "write 0"), ("xW", "write 1")],
+            &[
+                (stopped, "write 0"),
+                ("xr", "write 0"),
+                (stopped, "write 1"),
+            ],
+        ] {
+            assert_history(&[&forgotten, rest].concat());
+        }
+    }
+}
+
+#[test]
+fn a_replica_that_restarts_writable_during_an_outage_of_the_primary_is_not_used() {
+    let outage = [("Wr", "write 0"), ("--", "write 0"), ("xF", "write 0")];
+    assert_history(&[&outage[..], &[("WF", "write 0")]].concat());
+    assert_history(&[&outage[..], &[("xW", "write 1")]].concat());
+}
+
+#[test]
+fn of_two_writable_hosts_the_one_that_replicates_is_not_chosen_in_an_outage_of_the_other() {
+    let tie = "neither [0, 1]";
+    assert_history(&[("WF", tie), ("xF", tie), ("WF", tie), ("Wr", "write 0")]);
+    assert_history(&[
+        ("WF", tie),
+        ("-F", tie),
+        ("rF", "read 0"),
+        ("rW", "write 1"),
+    ]);
+    assert_history(&[("WF", tie), ("Wx", "write 0")]);
+    assert_history(&[("WF", tie), ("rF", "write 1")]);
+    // Without the grant, the instance cannot tell the two apart.
+    assert_history(&[("UU", tie), ("-U", tie), ("xU", "write 1")]);
+}
+
+#[test]
+fn a_ring_of_two_fails_over_although_both_hosts_replicate() {
+    assert_history(&[("Fr", "write 0"), ("-r", "write 0"), ("-F", "write 1")]);
+    assert_history(&[("F-", "write 0"), ("-F", "write 1")]);
+    assert_history(&[("FF", "neither [0, 1]"), ("rF", "write 1")]);
+    assert_history(&[("FF", "neither [0, 1]"), ("xF", "write 1")]);
+}
+
+#[test]
 fn only_the_end_of_the_writer_lets_a_second_host_in() {
     assert_history(&[
         ("Wrr", "write 0"),
@@ -118,7 +185,8 @@ fn galera_instances_settle_on_the_first_synced_node() {
 #[test]
 fn an_instance_that_must_choose_between_two_writers_uses_neither() {
     assert_history(&[("WrW", "neither [0, 2]"), ("rrW", "write 2")]);
-    assert_history(&[("GH", "neither [0, 1]")]);
+    assert_history(&[("GH", "neither [0, 1]"), ("Gj", "write 0")]);
+    assert_history(&[("GGH", "neither [0, 2]"), ("GGx", "write 0")]);
     assert_history(&[
         ("Wrr", "write 0"),
         ("WWW", "write 0"),
@@ -143,8 +211,7 @@ fn a_former_primary_is_used_only_after_it_was_a_replica() {
         ("-W", "write 1"),
         ("WW", "write 1"),
         ("W-", "write 1"),
-        ("WW", "neither [0, 1]"),
-        ("-W", "write 1"),
+        ("WW", "write 1"),
     ]);
 }
 
@@ -190,7 +257,7 @@ fn a_former_primary_is_remembered_across_a_time_without_a_writer() {
     ]);
     assert_history(&[
         ("WW", "neither [0, 1]"),
-        ("-W", "write 1"),
+        ("xW", "write 1"),
         ("-r", "read 1"),
         ("Wr", "read 1"),
     ]);

@@ -1,0 +1,180 @@
+//! What the transactions of this process show about a MySQL or MariaDB server: which changes it has confirmed, and
+//! whether its commits finish.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::domain::log::LogEntry;
+use crate::domain::request::RequestId;
+
+/// How many commits are remembered. Replicas apply commits in order, so the last one would be enough. But the responses
+/// to simultaneous commits arrive in any order.
+pub(super) const RECENT_COMMITS: usize = 64;
+
+/// How long a commit proves that commits finish.
+const PROOF_LASTS: Duration = Duration::from_secs(60);
+
+/// Identifies a log entry on any host. The request id tells it from another host's own change of the same record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::store) struct EntryId {
+    pub(super) stock_id: u64,
+    pub(super) version: u64,
+    pub(super) request_id: RequestId,
+}
+
+impl From<&LogEntry> for EntryId {
+    fn from(entry: &LogEntry) -> Self {
+        Self {
+            stock_id: entry.stock_id,
+            version: entry.version,
+            request_id: entry.request_id.clone(),
+        }
+    }
+}
+
+/// The commits of one store. All clones share them.
+#[derive(Debug, Clone, Default)]
+pub(in crate::store) struct Commits(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    state: Mutex<State>,
+    slow: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// One log entry of each recent commit, the oldest first.
+    recent: VecDeque<EntryId>,
+    health: Health,
+}
+
+/// Whether commits finish.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Health {
+    /// Nothing has been committed yet, or a transaction is slow.
+    #[default]
+    Unknown,
+    /// A commit has finished at this time.
+    Finished(Instant),
+    /// The latest trial commit did not finish.
+    Hanging,
+}
+
+impl Commits {
+    /// Notes a successful commit by one of its log entries.
+    pub(super) fn note(&self, entry: EntryId) {
+        let mut state = self.0.state.lock();
+        if state.recent.len() == RECENT_COMMITS {
+            state.recent.pop_front();
+        }
+        state.recent.push_back(entry);
+        state.health = Health::Finished(Instant::now());
+    }
+
+    /// Notes that a transaction waits long for a response. It may wait for its commit, or behind one that hangs.
+    pub(super) fn note_slow(&self) {
+        let mut state = self.0.state.lock();
+        if state.health != Health::Hanging {
+            state.health = Health::Unknown;
+        }
+        self.0.slow.notify_one();
+    }
+
+    /// Returns the recent commits since the previous call.
+    pub(super) fn take_recent(&self) -> VecDeque<EntryId> {
+        std::mem::take(&mut self.0.state.lock().recent)
+    }
+}
+
+#[cfg_attr(
+    not(feature = "service"),
+    allow(dead_code, reason = "only the service makes trial commits")
+)]
+impl Commits {
+    /// Whether only a trial commit can tell if commits finish.
+    pub(in crate::store) fn needs_trial(&self) -> bool {
+        match self.0.state.lock().health {
+            Health::Finished(at) => at.elapsed() >= PROOF_LASTS,
+            Health::Unknown | Health::Hanging => true,
+        }
+    }
+
+    pub(in crate::store) fn note_finished_trial(&self) {
+        self.0.state.lock().health = Health::Finished(Instant::now());
+    }
+
+    pub(in crate::store) fn note_hanging_trial(&self) {
+        self.0.state.lock().health = Health::Hanging;
+    }
+
+    /// Whether the latest trial did not finish, and no commit has finished since.
+    pub(in crate::store) fn hang(&self) -> bool {
+        self.0.state.lock().health == Health::Hanging
+    }
+
+    /// Resolves when a transaction has been slow since the previous call.
+    pub(in crate::store) async fn until_slow(&self) {
+        self.0.slow.notified().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use tokio::time::advance;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn entry(version: u64) -> EntryId {
+        EntryId {
+            stock_id: 1,
+            version,
+            request_id: RequestId::make(),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_trial_is_needed_a_minute_after_the_latest_trial_or_real_commit() {
+        let commits = Commits::default();
+        assert!(commits.needs_trial());
+        commits.note_finished_trial();
+        advance(59 * SECOND).await;
+        assert!(!commits.needs_trial());
+        commits.note(entry(1));
+        advance(59 * SECOND).await;
+        assert!(!commits.needs_trial());
+        advance(SECOND).await;
+        assert!(commits.needs_trial());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_transaction_needs_trials_until_a_commit_finishes() {
+        let commits = Commits::default();
+        commits.note(entry(1));
+        assert!(commits.until_slow().now_or_never().is_none());
+        commits.note_slow();
+        assert!(commits.until_slow().now_or_never().is_some());
+        assert!(commits.needs_trial() && !commits.hang());
+        commits.note_hanging_trial();
+        commits.note_slow();
+        assert!(commits.needs_trial() && commits.hang());
+        commits.note(entry(2));
+        assert!(!commits.needs_trial() && !commits.hang());
+    }
+
+    #[test]
+    fn only_the_latest_commits_are_remembered() {
+        let commits = Commits::default();
+        (1..=100).for_each(|version| commits.note(entry(version)));
+        let versions = commits.take_recent().into_iter().map(|it| it.version);
+        assert_eq!(Vec::from_iter(versions), Vec::from_iter(37..=100));
+    }
+}

@@ -1,0 +1,37 @@
+//! The reasons why a host that takes writes is not used.
+
+use std::fmt;
+
+/// What an operator does about a host that must not take writes.
+pub(super) const DEMOTE: &str = "make it read-only. Stop it instead if it is a semi-synchronous primary, where that \
+    statement would hang";
+
+/// Why a host that takes writes is not used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
+    FormerPrimary,
+    /// The host beside which it has taken writes may still take them.
+    OtherHostMayWrite,
+    /// It was not seen as a replica before it took writes, so it may be a former primary.
+    NotPromoted,
+    Replicates,
+    /// The user may not see whether it replicates.
+    MayReplicate,
+    MayLackChanges,
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::FormerPrimary => "this instance has left it for another primary",
+            Self::OtherHostMayWrite => "the primary may still take writes",
+            Self::NotPromoted => "it came up writable, so it may be outdated",
+            Self::Replicates => "it still replicates, so it was not promoted",
+            Self::MayReplicate => {
+                "it may still replicate; the user needs SELECT on \
+                 performance_schema.replication_applier_status to see that"
+            }
+            Self::MayLackChanges => "changes that this instance has seen were not found there",
+        })
+    }
+}

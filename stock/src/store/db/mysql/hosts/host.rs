@@ -1,0 +1,137 @@
+//! What an instance remembers about one host.
+
+use std::collections::BTreeSet;
+
+use super::report::{Log, Replication, Report};
+use crate::store::db::commits::EntryId;
+use crate::store::db::mysql::status::{Role, Status};
+
+/// The result of a check.
+#[derive(Debug, Clone)]
+pub(super) enum Check {
+    Responded(Report),
+    /// The host may still serve other instances.
+    Failed,
+    /// The host has been silent for so long that it counts as stopped.
+    Stopped,
+}
+
+/// Whether a host takes writes, and how that has ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Writing {
+    /// It takes writes, or may do so for other instances.
+    #[default]
+    Possible,
+    /// It was made read-only while it ran. That is an operator's decision to hand over.
+    SteppedDown,
+    /// It has stopped, or has come back read-only. That happens without any decision.
+    Interrupted,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Host {
+    /// Its latest response, which is outdated unless `responds`.
+    report: Option<Report>,
+    responds: bool,
+    pub(super) writing: Writing,
+    /// Whether it was read-only, and has responded to each check since. Then an operator or an election has made it
+    /// writable, and not a restart.
+    pub(super) was_replica: bool,
+    /// The hosts beside which it has taken writes since it was last read-only.
+    pub(super) rivals: BTreeSet<usize>,
+    /// Whether the instance has written to it, and later to another host. That ends when it is read-only.
+    pub(super) is_former_primary: bool,
+    /// Its replication when it last took writes.
+    pub(super) replication: Replication,
+    /// The newest log entry that it has reported.
+    pub(super) newest: Option<EntryId>,
+    /// Whether `newest` has appeared while the instance had no host for writes. Other instances may sell here.
+    pub(super) has_news: bool,
+}
+
+impl Host {
+    pub(super) fn note(&mut self, check: Check) {
+        let was_writer = self.writes_as().is_some();
+        self.responds = false;
+        match check {
+            Check::Responded(report) => self.note_response(report, was_writer),
+            Check::Failed => self.note_absence(Writing::Possible),
+            Check::Stopped => self.note_absence(Writing::Interrupted),
+        }
+    }
+
+    fn note_response(&mut self, report: Report, was_writer: bool) {
+        match report.status.role {
+            Role::Writer => {
+                self.writing = Writing::Possible;
+                self.replication = report.replication;
+            }
+            Role::NotSynced => self.note_absence(Writing::Possible),
+            Role::ReadOnly => {
+                if was_writer {
+                    self.writing = Writing::SteppedDown;
+                } else if self.writing == Writing::Possible {
+                    self.writing = Writing::Interrupted;
+                }
+                self.was_replica = true;
+                self.trust();
+            }
+        }
+        if let Some(log) = &report.log {
+            self.has_news |= report.status.role == Role::Writer && log.newest != self.newest;
+            self.newest.clone_from(&log.newest);
+        }
+        self.report = Some(report);
+        self.responds = true;
+    }
+
+    fn note_absence(&mut self, writing: Writing) {
+        self.writing = writing;
+        self.was_replica = false;
+    }
+
+    /// Forgets all reasons why it may lack changes.
+    pub(super) fn trust(&mut self) {
+        self.rivals.clear();
+        self.is_former_primary = false;
+        self.has_news = false;
+    }
+
+    /// `None` if it does not respond.
+    pub(super) fn status(&self) -> Option<&Status> {
+        let report = self.report.as_ref().filter(|_| self.responds)?;
+        Some(&report.status)
+    }
+
+    /// Its name, while it takes writes.
+    pub(super) fn writes_as(&self) -> Option<&String> {
+        let status = self.status()?;
+        (status.role == Role::Writer).then_some(&status.name)
+    }
+
+    /// Whether both are nodes of one Galera cluster, or the same server, by their latest responses.
+    pub(super) fn is_one_with(&self, other: &Self) -> bool {
+        let mut both = self.report.iter().zip(&other.report);
+        both.any(|(this, that)| this.status.name == that.status.name)
+    }
+
+    /// Whether it replicates, and `other` did not. In a ring of two both replicate, so neither follows the other.
+    pub(super) fn follows(&self, other: &Self) -> bool {
+        self.replication == Replication::Running && other.replication != Replication::Running
+    }
+
+    /// Whether it has all these entries, by its latest response.
+    pub(super) fn has_all(&self, entries: &[EntryId]) -> bool {
+        let found = |log: &Log| entries.iter().all(|entry| log.found.contains(entry));
+        self.log().is_some_and(found)
+    }
+
+    /// Whether it lacked an entry that its latest successful check looked for.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.log().is_some_and(|log| log.is_incomplete)
+    }
+
+    fn log(&self) -> Option<&Log> {
+        self.report.as_ref()?.log.as_ref()
+    }
+}

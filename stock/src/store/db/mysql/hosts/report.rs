@@ -1,0 +1,180 @@
+//! Reads what the choice of a host depends on: its role, whether it replicates, and which changes it has.
+
+use sqlx::mysql::{MySqlConnection, MySqlRow};
+use sqlx::{AssertSqlSafe, Executor as _, Row as _};
+
+use crate::domain::request::RequestId;
+use crate::store::db::commits::EntryId;
+use crate::store::db::mysql::status::{Role, Status};
+use crate::store::db::mysql::topology::variables;
+use crate::timing::select_within;
+
+/// MariaDB counts the threads that apply changes. They keep running while the primary is down. MySQL returns no row.
+const APPLIERS_OF_MARIADB: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
+
+/// Needs an optional grant.
+const APPLIERS_OF_MYSQL: &str =
+    "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'";
+
+/// Each read of the log has a time limit, so that a host with a locked table does not count as silent.
+const ENTRIES: &str = concat!(
+    select_within!(short),
+    "stock_id, version, request_id FROM product_stock_logs"
+);
+
+const RECORDS: &str = concat!(select_within!(short), "id FROM product_stocks");
+
+/// The response of a host to a check.
+#[derive(Debug, Clone)]
+pub(super) struct Report {
+    pub(super) status: Status,
+    pub(super) replication: Replication,
+    /// `None` if the log cannot be read now, and on Galera.
+    pub(super) log: Option<Log>,
+}
+
+/// Whether a host that takes writes also applies the changes of another server.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Replication {
+    Running,
+    Stopped,
+    /// The user may not see it, or the host takes no writes.
+    #[default]
+    Unknown,
+}
+
+/// What a host has in its log.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Log {
+    pub(super) newest: Option<EntryId>,
+    /// The wanted entries that the host has or has pruned, up to the first that it lacks.
+    pub(super) found: Vec<EntryId>,
+    /// Whether it lacks a wanted entry.
+    pub(super) is_incomplete: bool,
+}
+
+impl Report {
+    /// Completes the report of a host that has just returned this status.
+    ///
+    /// NOTE: the log must be read after the status. Then the newest entry of a read-only primary is its last one.
+    pub(super) async fn of(
+        connection: &mut MySqlConnection,
+        status: Status,
+        wanted: &[EntryId],
+    ) -> Result<Self, sqlx::Error> {
+        let mut report = Self {
+            status,
+            replication: Replication::Unknown,
+            log: None,
+        };
+        // A `SELECT` on Galera would wait for the other nodes. Its nodes all have the same changes.
+        if report.status.is_galera {
+            return Ok(report);
+        }
+        if report.status.role == Role::Writer {
+            let replication = unless_rejected(replication(connection, &report.status).await)?;
+            report.replication = replication.unwrap_or(Replication::Unknown);
+        }
+        report.log = unless_rejected(Log::of(connection, wanted).await)?;
+        Ok(report)
+    }
+}
+
+async fn replication(
+    connection: &mut MySqlConnection,
+    status: &Status,
+) -> Result<Replication, sqlx::Error> {
+    // A member of a group always applies the group's changes. It takes writes because it was elected.
+    if status.group.is_some() {
+        return Ok(Replication::Stopped);
+    }
+    let counts = variables(&connection.fetch_all(APPLIERS_OF_MARIADB).await?)?;
+    let is_running = match counts.values().next() {
+        Some(appliers) => appliers != "0",
+        None => !connection.fetch_all(APPLIERS_OF_MYSQL).await?.is_empty(),
+    };
+    Ok(if is_running {
+        Replication::Running
+    } else {
+        Replication::Stopped
+    })
+}
+
+impl Log {
+    async fn of(connection: &mut MySqlConnection, wanted: &[EntryId]) -> Result<Self, sqlx::Error> {
+        let newest = entries(connection, "ORDER BY id DESC LIMIT 1").await?.pop();
+        let found = find(connection, wanted).await?;
+        Ok(Self {
+            newest,
+            is_incomplete: found.len() < wanted.len(),
+            found,
+        })
+    }
+}
+
+/// Returns [`Log::found`]. It ends at the first missing entry, because each of those costs a query.
+async fn find(
+    connection: &mut MySqlConnection,
+    wanted: &[EntryId],
+) -> Result<Vec<EntryId>, sqlx::Error> {
+    if wanted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let is_wanted = |entry: &EntryId| {
+        format!(
+            "(stock_id = {} AND version = {})",
+            entry.stock_id, entry.version
+        )
+    };
+    let conditions = Vec::from_iter(wanted.iter().map(is_wanted)).join(" OR ");
+    let logged = entries(connection, &format!("WHERE {conditions}")).await?;
+    let mut found = Vec::new();
+    for entry in wanted {
+        let mut logged = logged.iter();
+        let same_version =
+            logged.find(|it| (it.stock_id, it.version) == (entry.stock_id, entry.version));
+        let is_found = match same_version {
+            Some(logged) => logged == entry,
+            None => was_pruned(connection, entry).await?,
+        };
+        if !is_found {
+            break;
+        }
+        found.push(entry.clone());
+    }
+    Ok(found)
+}
+
+async fn was_pruned(
+    connection: &mut MySqlConnection,
+    entry: &EntryId,
+) -> Result<bool, sqlx::Error> {
+    let (id, version) = (entry.stock_id, entry.version);
+    let text = format!("{RECORDS} WHERE id = {id} AND pruned_version >= {version}");
+    Ok(!connection.fetch_all(AssertSqlSafe(text)).await?.is_empty())
+}
+
+async fn entries(
+    connection: &mut MySqlConnection,
+    rest: &str,
+) -> Result<Vec<EntryId>, sqlx::Error> {
+    let text = format!("{ENTRIES} {rest}");
+    let rows = connection.fetch_all(AssertSqlSafe(text)).await?;
+    rows.iter().map(entry).collect()
+}
+
+fn entry(row: &MySqlRow) -> Result<EntryId, sqlx::Error> {
+    Ok(EntryId {
+        stock_id: row.try_get_unchecked(0)?,
+        version: row.try_get_unchecked(1)?,
+        request_id: RequestId::stored(row.try_get_unchecked(2)?),
+    })
+}
+
+/// Returns `None` if the server has responded with an error, such as a missing grant or a time limit.
+fn unless_rejected<T>(result: Result<T, sqlx::Error>) -> Result<Option<T>, sqlx::Error> {
+    match result {
+        Err(sqlx::Error::Database(_)) => Ok(None),
+        result => result.map(Some),
+    }
+}

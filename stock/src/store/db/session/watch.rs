@@ -1,0 +1,41 @@
+//! What happens while a session waits for a response.
+
+use std::time::Duration;
+
+use futures_util::future::OptionFuture;
+
+use crate::store::StoreError;
+use crate::store::db::commits::Commits;
+
+/// A transaction that waits this long for a response may be behind a commit that hangs.
+const SLOW_RESPONSE: Duration = Duration::from_millis(500);
+
+/// Watches over one round trip. On SQLite, both fields are `None`.
+pub(super) struct Watch<A> {
+    /// Resolves when the instance gives up the host of the connection.
+    pub(super) abandoned: Option<A>,
+    /// Is told of a slow response. `None` outside of a transaction.
+    pub(super) commits: Option<Commits>,
+}
+
+impl<A: Future<Output = StoreError>> Watch<A> {
+    /// Awaits a response, unless the host is abandoned first. Nothing is sent to an abandoned host.
+    pub(super) async fn over<T>(
+        self,
+        response: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        let report_delay = async {
+            if let Some(commits) = self.commits {
+                tokio::time::sleep(SLOW_RESPONSE).await;
+                commits.note_slow();
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            Some(error) = OptionFuture::from(self.abandoned) => Err(error),
+            response = response => response,
+            never = report_delay => never,
+        }
+    }
+}

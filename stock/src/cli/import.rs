@@ -1,4 +1,4 @@
-//! `stock import`: creates and resets records from a CSV file.
+//! `stock import`: creates and resets records from a CSV file, or books a delivery.
 
 mod messages;
 mod screen;
@@ -20,7 +20,7 @@ use crate::files::{self, Options, Source, StockFile, Survey};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings};
 
-/// Creates and resets records from a CSV file. Without --apply, it only says what would change.
+/// Creates and resets records from a CSV file, or adds a delivery to them. Without --apply, it only says what would change.
 ///
 /// Reads the files of `stock export`, Shopify, WooCommerce, Magento and other systems, and any
 /// other with a header. Give it the settings of the running instances, so that their caches learn
@@ -41,7 +41,7 @@ pub(crate) struct Import {
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
     /// Leave out the rows before this line, to continue an interrupted import.
-    #[arg(long, value_name = "LINE", default_value_t = 1)]
+    #[arg(long, value_name = "LINE", default_value_t = 1, conflicts_with = "add")]
     from_line: u64,
     #[command(flatten)]
     pub(crate) settings: Settings,
@@ -133,11 +133,11 @@ impl Import {
         let mut are_caches_told = true;
         loop {
             let planned = unless_interrupted(signals, import.plan()).await;
-            let Some(mut report) = planned.with_context(|| stopped_after(done))? else {
+            let Some(mut report) = planned.with_context(|| self.stopped_after(done))? else {
                 return Ok(());
             };
             import.apply(&mut report).await.with_context(|| {
-                let stopped = stopped_after(done);
+                let stopped = self.stopped_after(done);
                 let last = report.last_line;
                 format!("{stopped}; some rows up to line {last} may be applied")
             })?;
@@ -149,6 +149,17 @@ impl Import {
                 are_caches_told = false;
                 screen.warn(STALE_CACHES);
             }
+        }
+    }
+
+    fn stopped_after(&self, line: u64) -> String {
+        let advice = match self.options.add {
+            Some(_) => "run the same command again".to_owned(),
+            None => format!("continue with --from-line {}", line + 1),
+        };
+        match line {
+            0 => "stopped before the first row".into(),
+            _ => format!("stopped after line {line}, the last applied one ({advice})"),
         }
     }
 }
@@ -167,16 +178,6 @@ async fn unless_interrupted<T>(
 
 const STALE_CACHES: &str = "the Redis of the cache does not answer, so instances may show old \
     levels for some minutes; run `stock cache clear` after the import";
-
-fn stopped_after(line: u64) -> String {
-    match line {
-        0 => "stopped before the first row".into(),
-        _ => format!(
-            "stopped after line {line}, the last applied one (continue with --from-line {})",
-            line + 1
-        ),
-    }
-}
 
 fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or(

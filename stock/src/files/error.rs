@@ -30,6 +30,8 @@ pub(crate) enum FileError {
     NoWarehouses { line: u64 },
     #[error("line {line}: --regroup needs a column of products; use --column product_id=HEADER")]
     NoProducts { line: u64 },
+    #[error("--column {0}= is for a count; with --add, use --column quantity=HEADER alone")]
+    ColumnOfCount(&'static str),
     #[error("line {line}: {cause}")]
     Header { line: u64, cause: String },
 }

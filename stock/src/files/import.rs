@@ -3,10 +3,12 @@
 //! An import compares its file with the inventory twice, in batches that `batches` looks up. The first pass, `survey`,
 //! finds what a row alone does not show: invalid rows further down, `repeats`, `lookalikes` and `absent` records. The
 //! second pass, [`Import`], makes the `plan` of each row and adds `warnings`, and `writer` applies the plans. Absent
-//! records come last.
+//! records come last. The plans of a `delivery` add their units, unless their records are `incomplete`.
 
 mod absent;
 mod batches;
+mod delivery;
+mod incomplete;
 mod lookalikes;
 mod plan;
 mod repeats;
@@ -19,6 +21,7 @@ use std::slice::Chunks;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use self::batches::{Batches, Found};
+use self::delivery::Booked;
 pub(crate) use self::plan::Outcome;
 use self::repeats::{ADVICE, Verdict, contradiction};
 pub(crate) use self::survey::Survey;
@@ -107,7 +110,8 @@ impl<'a> Import<'a> {
             warnings.extend(self.similar_row(entry));
             warnings.extend(warnings::second_product(entry, self.file));
         }
-        let outcomes = stream::iter(entries).map(|entry| self.outcome(entry));
+        let booked = self.booked(&entries).await?;
+        let outcomes = stream::iter(entries).map(|entry| self.outcome(entry, &booked));
         let outcomes: Vec<_> = outcomes.buffered(AT_ONCE).try_collect().await?;
         let columns = self.file.columns();
         let of_changes = warnings::of_changes(self.inventory, columns, self.survey, &outcomes);
@@ -120,13 +124,24 @@ impl<'a> Import<'a> {
         })
     }
 
-    async fn outcome(&self, entry: Entry<Found>) -> Result<Outcome, Error> {
+    async fn booked(&self, entries: &[Entry<Found>]) -> Result<Booked, Error> {
+        let Some(delivery) = &self.file.options.add else {
+            return Ok(Booked::default());
+        };
+        let keys = entries.iter().filter_map(|it| Some(it.row()?.record?.key));
+        Booked::read(self.inventory, delivery, keys).await
+    }
+
+    async fn outcome(&self, entry: Entry<Found>, booked: &Booked) -> Result<Outcome, Error> {
         let columns = self.file.columns();
         let mut found = match entry.content {
             Ok(Some(found)) => found,
             Ok(None) => return Ok(Outcome::Blank),
             Err(problem) => return Ok(Outcome::Invalid(problem)),
         };
+        if let Err(problem) = self.survey.incomplete.check(&found, columns) {
+            return Ok(Outcome::Invalid(problem));
+        }
         let checked = match self.survey.verdicts.get(&entry.line) {
             Some(Verdict::Repeat | Verdict::Similar { .. }) => return Ok(Outcome::Repeated),
             Some(&Verdict::Contradiction { other, role }) => {
@@ -137,6 +152,9 @@ impl<'a> Import<'a> {
         };
         if let Err(problem) = checked {
             return Ok(Outcome::Invalid(problem));
+        }
+        if let Some(delivery) = &self.file.options.add {
+            return Ok(booked.decide(found, delivery, columns));
         }
         if self.file.options.create_only && found.record.is_some() {
             if !self.file.options.regroup || found.other_product.is_none() {

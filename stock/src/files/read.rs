@@ -2,7 +2,7 @@
 //!
 //! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and `columns`, `file`, `reader`,
 //! `rows` and `cells` (values). `number`, `escape`, `quantity_words`, `sku_lists` and `sums` judge single cells. `unnamed`
-//! has the advice for rows without a SKU.
+//! has the advice for rows without a SKU, and `places` for warehouses that are not read.
 
 mod cells;
 pub(super) mod columns;
@@ -12,6 +12,7 @@ mod header;
 mod lines;
 pub(super) mod number;
 pub(super) mod options;
+mod places;
 mod quantity_words;
 pub(super) mod reader;
 pub(super) mod rows;

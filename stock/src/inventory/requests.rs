@@ -46,6 +46,22 @@ impl Inventory {
         }
     }
 
+    /// Applies valid requests independently of each other, in one transaction where the repository can. Returns their
+    /// results in the same order. A request fails soon if another transaction keeps its rows locked.
+    #[cfg(feature = "service")]
+    pub(crate) async fn apply_each(
+        &self,
+        requests: impl Iterator<Item = Request>,
+    ) -> Vec<Result<Answer, Error>> {
+        let jobs = requests.map(Job::new).collect();
+        let verdicts = self.repository().run_together(jobs).await.into_iter();
+        let result = |verdict: crate::engine::Verdict| match verdict {
+            Ok(done) => Ok(done.answer),
+            Err(failure) => Err(Error::of_failure(failure, &[])),
+        };
+        verdicts.map(result).collect()
+    }
+
     /// Returns the response to the request with this id. `None` if it was not applied yet: it may still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
         let entries = self.find_request(id).await?;

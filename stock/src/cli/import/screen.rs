@@ -8,7 +8,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::messages::{Kind, Messages};
-use super::tally::{APPLIED, PLANNED, Tally};
+use super::tally::{APPLIED, PLANNED, Tally, Tense};
 use super::warehouses;
 use crate::files::{Absent, Outcome, Report, StockFile, Survey};
 use crate::store::DatabaseUrl;
@@ -117,7 +117,7 @@ impl<'a> Screen<'a> {
 
     pub(super) fn sum_up_applied(&mut self, survey: &Survey) {
         self.end(survey);
-        say(self.tally.summary(APPLIED));
+        say(self.summary(APPLIED));
     }
 
     /// `is_allowed` is false if invalid rows keep the file from being applied.
@@ -126,7 +126,7 @@ impl<'a> Screen<'a> {
         if self.room == 0 && self.tally.changes() > LISTED_ON_TERMINAL {
             say("… and more changes, which are listed if the output is a file or a pipe");
         }
-        say(self.tally.summary(PLANNED));
+        say(self.summary(PLANNED));
         if !is_allowed && self.tally.changes() == 0 {
             say("nothing is applied: correct the invalid rows");
         } else if !is_allowed {
@@ -136,12 +136,22 @@ impl<'a> Screen<'a> {
         }
     }
 
+    fn summary(&self, tense: Tense) -> String {
+        match self.file.options.add {
+            Some(_) => self.tally.summary_of_delivery(tense),
+            None => self.tally.summary(tense),
+        }
+    }
+
     /// Removes the bar, and prints what concerns the whole file.
     fn end(&mut self, survey: &Survey) {
         self.bar.finish_and_clear();
         self.messages.take_all().into_iter().for_each(complain);
         if let Some(advice) = warehouses::advice(survey) {
             complain(advice);
+        }
+        if let Some(warning) = &self.file.unread_places {
+            self.warn(warning);
         }
         if self.tally.is_blank() {
             complain(

@@ -35,6 +35,19 @@ pub(super) struct Batch {
     pub(super) entries: Vec<Entry<Found>>,
     /// The records that they name, also those of invalid rows and of rows without a quantity.
     pub(super) named: Vec<StockKey>,
+    /// For a delivery: the records that its invalid rows may be meant for.
+    pub(super) mentions: Vec<Mention>,
+}
+
+/// A record that an invalid row names, or may name.
+#[derive(Debug)]
+pub(super) struct Mention {
+    pub(super) line: u64,
+    pub(super) sku: Option<Sku>,
+    /// The variant of the SKU, and the variant that the row names.
+    pub(super) variant_ids: Vec<Id>,
+    /// `None` if it cannot be read.
+    pub(super) warehouse_id: Option<Id>,
 }
 
 /// A reader of batches.
@@ -67,16 +80,24 @@ impl<'a> Batches<'a> {
         if entries.is_empty() {
             return Ok(None);
         }
-        let names = entries.iter().filter_map(|entry| entry.name.as_ref());
-        let names: Vec<_> = names.collect();
+        let names: Vec<_> = entries.iter().flat_map(Entry::names).collect();
         let mut known = Known::read(self.inventory, &names).await?;
         known
             .read_products(self.inventory, self.file, &entries)
             .await?;
         let named = names.iter().flat_map(|name| known.keys(name)).collect();
         let look_up = |entry: Entry<Row>| entry.and_then(|row| known.find(row, self.file));
-        let entries = entries.into_iter().map(look_up).collect();
-        Ok(Some(Batch { entries, named }))
+        let entries: Vec<_> = entries.into_iter().map(look_up).collect();
+        let is_delivery = self.file.options.add.is_some();
+        let invalid = entries
+            .iter()
+            .filter(|it| is_delivery && it.content.is_err());
+        let mentions = invalid.flat_map(|entry| known.mentions(entry)).collect();
+        Ok(Some(Batch {
+            entries,
+            named,
+            mentions,
+        }))
     }
 }
 
@@ -155,6 +176,16 @@ impl Known {
             variant_id,
             warehouse_id,
         })
+    }
+
+    fn mentions(&self, entry: &Entry<Found>) -> Vec<Mention> {
+        let mention = |name: &Name| Mention {
+            line: entry.line,
+            sku: name.sku.clone(),
+            variant_ids: self.keys(name).map(|key| key.variant_id).collect(),
+            warehouse_id: entry.name.as_ref().map(|name| name.warehouse_id),
+        };
+        entry.names().map(mention).collect()
     }
 
     fn find(&self, row: Row, file: &StockFile) -> Result<Found, Problem> {

@@ -20,6 +20,8 @@ pub(crate) enum Outcome {
     Changed(Box<Plan>),
     /// The record has this stock already.
     Unchanged,
+    /// Another import of the delivery has added the units of the row.
+    Booked,
     /// The row has no quantity, and leaves its record alone.
     Blank,
     /// An earlier row says the same, or has the units of this one too.
@@ -56,6 +58,10 @@ pub(crate) struct Plan {
     /// then.
     pub(super) is_short: bool,
     pub(crate) regroups: Option<Regrouping>,
+    /// The units of a delivery. They are added to the stock that the record has by then.
+    pub(crate) adds: Option<Quantity>,
+    /// The key of the record. A new record gets it when it is created.
+    pub(super) key: Option<StockKey>,
 }
 
 /// The move of a variant to another product.
@@ -83,8 +89,8 @@ impl Plan {
 
     /// The record whose stock is reset, if there is one.
     pub(crate) fn resets(&self) -> Option<StockRecord> {
-        self.record
-            .filter(|record| record.levels.stock() != self.stock.get())
+        let differs = |record: &StockRecord| record.levels.stock() != self.stock.get();
+        self.record.filter(differs).filter(|_| self.adds.is_none())
     }
 }
 
@@ -93,13 +99,21 @@ impl fmt::Display for Plan {
         let name = &self.row.name;
         let stock = self.stock.get();
         write!(f, "line {}: ", self.row.line)?;
-        match self.record {
-            None if self.creates() => write!(f, "create {name} with {stock}")?,
-            None => write!(f, "leave out {name}")?,
-            Some(record) if self.resets().is_some() => {
+        match (self.record, self.adds.map(Quantity::get)) {
+            (Some(_), Some(units)) => {
+                write!(
+                    f,
+                    "add {units} to {name}, from {} to {stock}",
+                    stock - units
+                )?;
+            }
+            (None, Some(units)) => write!(f, "create {name} and add {units}, from 0 to {stock}")?,
+            (None, None) if self.creates() => write!(f, "create {name} with {stock}")?,
+            (None, None) => write!(f, "leave out {name}")?,
+            (Some(record), None) if self.resets().is_some() => {
                 write!(f, "reset {name} from {} to {stock}", record.levels.stock())?;
             }
-            Some(_) => write!(f, "keep {name} at {stock}")?,
+            (Some(_), None) => write!(f, "keep {name} at {stock}")?,
         }
         if let Some(record) = self.record.filter(|_| self.names) {
             write!(f, ", and give variant {} this SKU", record.key.variant_id)?;
@@ -136,6 +150,8 @@ pub(super) async fn decide(
         stock: Quantity::new(stock.max(ordered))?,
         is_short: stock < ordered,
         regroups,
+        adds: None,
+        key: record.map(|record| record.key),
     };
     let sets_stock = plan.creates() || plan.resets().is_some() || plan.is_short;
     let has_only_products = file.columns().position(Role::Quantity).is_none();

@@ -1,14 +1,14 @@
 //! Finds rows that repeat or contradict each other. It keeps hashes, so a row costs some dozen bytes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, Hash, RandomState};
 
 use super::batches::Found;
 use crate::domain::operation::Quantity;
+use crate::domain::sku::Sku;
 use crate::files::error::Problem;
 use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
-use crate::files::read::options;
 use crate::files::read::rows::Row;
 
 /// The advice for rows with one SKU. Sums come last: they would sell the units of one article as another.
@@ -139,13 +139,21 @@ pub(super) struct Repeats {
     new_skus_of_variants: Claims,
     /// Empty unless the import regroups.
     products_of_variants: Claims,
+    /// The hashes of the SKUs that were new in an earlier row. Empty unless the rows are added up.
+    new_skus: HashSet<u64>,
 }
 
 impl Repeats {
     /// Adds a row, whose cells have the hash `text`.
     pub(super) fn add(&mut self, found: &Found, text: u64, file: &StockFile) {
         let row = &found.row;
-        let variant = found.variant_id.ok_or(&row.name.sku);
+        let new_sku = if file.options.sums_rows() {
+            self.first_seen_as_new(found)
+        } else {
+            found.new_sku.as_ref()
+        };
+        let variant_id = new_sku.map_or(found.variant_id, |_| row.name.variant_id);
+        let variant = variant_id.ok_or(&row.name.sku);
         if file.options.regroup && row.product_id.is_some() {
             self.products_of_variants
                 .add(row.line, variant, row.product_id, ());
@@ -154,8 +162,8 @@ impl Repeats {
             return;
         }
         let record = (variant, row.name.warehouse_id);
-        let names = (row.product_id, &found.new_sku);
-        if file.options.repeats == options::Repeats::Add {
+        let names = (row.product_id, new_sku);
+        if file.options.sums_rows() {
             let units = Units {
                 quantity: row.quantity.map(Quantity::get),
                 expected: row.expected.map(Quantity::get),
@@ -165,7 +173,7 @@ impl Repeats {
             let values = (row.quantity, row.expected, names);
             self.records.add(row.line, record, values, text);
         }
-        let Some(sku) = &found.new_sku else {
+        let Some(sku) = new_sku else {
             return;
         };
         if file.columns().position(Role::VariantId).is_some() {
@@ -175,6 +183,17 @@ impl Repeats {
         if let Some(variant_id) = row.name.variant_id {
             self.new_skus_of_variants.add(row.line, variant_id, sku, ());
         }
+    }
+
+    /// The SKU of a row, if it was new in its first row. Another import can create it between two batches, and its rows
+    /// must still have one sum.
+    fn first_seen_as_new<'a>(&mut self, found: &'a Found) -> Option<&'a Sku> {
+        let sku = found.row.name.sku.as_ref()?;
+        let hash = self.new_skus.hasher().hash_one(sku);
+        if found.new_sku.is_some() {
+            self.new_skus.insert(hash);
+        }
+        self.new_skus.contains(&hash).then_some(sku)
     }
 
     /// The verdicts by line. If rows contradict each other, none of them is trusted.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::batches::Batches;
+use super::incomplete::Incomplete;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{Repeats, Verdict};
 use crate::domain::operation::{Id, StockKey};
@@ -17,6 +18,7 @@ pub(crate) struct Survey {
     pub(super) from_line: u64,
     pub(super) verdicts: HashMap<u64, Verdict>,
     pub(super) lookalikes: HashMap<u64, String>,
+    pub(super) incomplete: Incomplete,
     pub(crate) stock: Stock,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
@@ -52,6 +54,7 @@ impl Survey {
         let mut batches = Batches::new(inventory, file)?;
         let mut repeats = Repeats::default();
         let mut new_skus = NewSkus::default();
+        let mut incomplete = Incomplete::default();
         let mut named = Vec::new();
         let mut has_invalid_rows = false;
         while let Some(batch) = batches.next(0).await? {
@@ -66,6 +69,9 @@ impl Survey {
                 }
             }
             named.extend(batch.named);
+            for mention in batch.mentions {
+                incomplete.add(mention);
+            }
             progress();
         }
         let mut verdicts = repeats.into_verdicts(file.columns());
@@ -73,11 +79,17 @@ impl Survey {
         let is_invalid = |verdict: &Verdict| matches!(verdict, Verdict::Contradiction { .. });
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.compare();
+        // A delivery does not list the stock of a warehouse, so no record is absent from it.
+        let listed = match file.options.add {
+            Some(_) => &BTreeSet::new(),
+            None => &seen.warehouses,
+        };
         Ok(Self {
             from_line,
             has_invalid_rows: has_invalid_rows || verdicts.values().any(is_invalid),
             verdicts,
-            stock: Stock::read(inventory, named, &seen.warehouses, &mut lookalikes).await?,
+            incomplete,
+            stock: Stock::read(inventory, named, listed, &mut lookalikes).await?,
             lookalikes: lookalikes.others,
             warehouses: seen.warehouses,
             unnumbered: seen.unnumbered,

@@ -86,7 +86,7 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
         let cause = "this new id ends with zeros, as if a spreadsheet had rounded it";
         return Some(row.problem(columns, Role::VariantId, cause));
     }
-    if !columns.is_stock_take() || survey.stock.warehouses.is_empty() {
+    if !columns.is_stock_take() || plan.adds.is_some() || survey.stock.warehouses.is_empty() {
         return None;
     }
     let cause = format!(
@@ -150,6 +150,6 @@ fn shipped_units(
 /// The record, if a row without `expected` raises its stock.
 fn raised_unchecked(plan: &Plan) -> Option<StockRecord> {
     let is_raised = |record: &StockRecord| record.levels.stock() < plan.stock.get();
-    let record = plan.record.filter(is_raised);
+    let record = plan.resets().filter(is_raised);
     record.filter(|_| plan.row.expected.is_none())
 }

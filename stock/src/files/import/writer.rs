@@ -1,7 +1,9 @@
-//! Applies the plans of a batch, in this order: new products, new records and SKUs, resets, removals.
+//! Applies the plans of a batch, in this order: new products, new records and SKUs, additions, resets, removals.
 //!
 //! Each request is all or nothing. If the stock has changed since it was read and a row is rejected,
 //! the request is sent again without that row.
+
+mod additions;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -22,7 +24,7 @@ use crate::files::read::options::BelowCommitted;
 use crate::inventory::{Error, ErrorKind, Inventory, NewRecord};
 use crate::repository::RepositoryError;
 
-/// The reason that the log has for each reset and removal.
+/// The reason that the log has for each addition, reset and removal.
 const REASON: &str = "import";
 
 /// How often a request is sent while the database is busy or its response is lost.
@@ -52,6 +54,9 @@ pub(super) async fn write(
     create_all(inventory, columns, outcomes).await?;
     let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
+        if let Some(delivery) = &file.options.add {
+            additions::add_all(inventory, columns, outcomes, (delivery, &reason)).await?;
+        }
         shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
         empty_short_records(inventory, columns, outcomes, &reason).await?;
         remove_all(inventory, &absent_keys(outcomes), &Counts::new(), &reason).await?;
@@ -90,8 +95,16 @@ async fn create_all(
     let (_, named) = named.unwrap_or_default();
     let first_stocks = patiently(inventory, || inventory.first_stocks(&named)).await?;
     while let Some((places, records)) = select(outcomes, |plan| new_record(plan, &first_stocks)) {
-        let Err(error) = patiently(inventory, || inventory.create_many(&records)).await else {
-            break;
+        let error = match patiently(inventory, || inventory.create_many(&records)).await {
+            Ok(created) => {
+                for (place, created) in places.into_iter().zip(created) {
+                    if let Outcome::Changed(plan) = &mut outcomes[place] {
+                        plan.key = Some(created.record.key);
+                    }
+                }
+                break;
+            }
+            Err(error) => error,
         };
         let index = error.line().filter(|_| error.code() == Code::AlreadyExists);
         let place = index.and_then(|line| places.get(line - 1));
@@ -219,12 +232,14 @@ fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord
     let first = plan
         .record
         .and_then(|record| first_stocks.get(&record.id).copied());
+    // A delivery creates its records empty, because only an addition has a request id.
+    let stock = plan.adds.map_or(plan.stock.get(), |_| 0);
     (plan.creates() || plan.names).then(|| NewRecord {
         sku: plan.row.name.sku.as_ref().map(ToString::to_string),
         variant_id: plan.row.name.variant_id.map(Id::get),
         warehouse_id: plan.row.name.warehouse_id.get(),
         product_id: plan.row.product_id.map(Id::get),
-        stock: first.unwrap_or(plan.stock.get()),
+        stock: first.unwrap_or(stock),
     })
 }
 

@@ -10,7 +10,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::columns::{Columns, Role};
 use super::escape::sku_of;
 use super::file::StockFile;
-use super::number::{NumberError, may_be_rounded, whole_number};
+use super::number::{NumberError, has_plus, may_be_rounded, whole_number};
 use super::options::Negative;
 use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of};
 use super::rows::{Entry, Name, Row, Share};
@@ -27,6 +27,11 @@ const UNTRACKED: &str = "the other system does not count this article, but here 
     means sold out; if it is for sale, enter its quantity";
 
 const NEGATIVE: &str = "a negative number; --negative zero reads it as 0";
+
+const SETS_COUNT: &str = "this sets the count to the number, and does not add it; to book a \
+    delivery, use --add ID";
+
+const NO_DELIVERY: &str = "no quantity; enter how many units have arrived, or 0";
 
 const ROUNDED: &str = "the number lacks its last digits, which are read as zeros; if a spreadsheet \
     has rounded it, format the column as plain numbers";
@@ -70,11 +75,17 @@ impl<'a> Cells<'a> {
         } else {
             self.check_shape().and_then(|()| self.name()).ok()
         };
+        let is_unattributed = content.is_err() && name.is_none() && self.is_delivery();
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         Entry {
             line: self.line,
             content,
             name,
+            guesses: if is_unattributed {
+                self.guessed_names()
+            } else {
+                Vec::new()
+            },
             text: hasher.hash_one(&self.cells),
             warnings,
         }
@@ -97,8 +108,40 @@ impl<'a> Cells<'a> {
         (self.check_shape().is_err() || self.has_name()) && !self.is_row_of_sums()
     }
 
+    /// The variants that a row without a readable name may be meant for. If its cells are in wrong columns, or contain
+    /// further rows, any part of it may be a name.
+    fn guessed_names(&self) -> Vec<Name> {
+        if self.unnumbered_warehouse().is_some() || !self.may_name_a_record() {
+            return Vec::new();
+        }
+        let mut texts =
+            Vec::from([Role::Sku, Role::VariantId].map(|it| self.text(self.position(it))));
+        if self.check_shape().is_err() {
+            let separators = [self.file.header.delimiter, '\n', '"'];
+            let parts = self.cells.iter().flat_map(|cell| cell.split(separators));
+            texts.extend(parts.map(str::trim).chain(self.cells.iter().copied()));
+        }
+        let has_ids = self.position(Role::VariantId).is_some();
+        let name = |text: &str| Name {
+            sku: sku_of(text).ok().and_then(|text| Sku::new(text).ok()),
+            variant_id: whole_number(text, None)
+                .ok()
+                .and_then(|number| Id::new(number).ok())
+                .filter(|_| has_ids),
+            warehouse_id: Id::default(),
+        };
+        texts.into_iter().map(name).collect()
+    }
+
+    fn is_delivery(&self) -> bool {
+        self.file.options.add.is_some()
+    }
+
     fn row(&self) -> Result<Option<Row>, Problem> {
         let quantity = self.units(self.position(Role::Quantity));
+        if quantity == Ok(None) && self.is_delivery() && self.has_name() {
+            return Err(self.problem(self.position(Role::Quantity), NO_DELIVERY));
+        }
         let expected = self.units(self.position(Role::Expected));
         if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
             return Ok(None);
@@ -169,6 +212,10 @@ impl<'a> Cells<'a> {
             && self.text(Some(position)).eq_ignore_ascii_case(no)
         {
             warnings.push(self.problem(Some(position), UNTRACKED));
+        }
+        let quantity = self.position(Role::Quantity);
+        if has_plus(self.text(quantity)) && !self.is_delivery() {
+            warnings.push(self.problem(quantity, SETS_COUNT));
         }
         let positions = [Role::Quantity, Role::Expected].map(|role| self.position(role));
         let rounded = positions.into_iter();
@@ -241,7 +288,9 @@ impl<'a> Cells<'a> {
             Err(_) if is_one_of(text, &NO_QUANTITY) => return Ok(None),
             Err(_) if is_one_of(text, &SOLD_OUT) => 0,
             Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
-            Err(NumberError::Negative) => return Err(self.problem(position, NEGATIVE)),
+            Err(NumberError::Negative) if !self.is_delivery() => {
+                return Err(self.problem(position, NEGATIVE));
+            }
             Err(error) => return Err(self.problem(position, error)),
         };
         let units = Quantity::new(number).map_err(|error| self.problem(position, error))?;

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use self::headers::{
     AVAILABLE, COMMITTED, COUNTS, EXPECTED, FALLBACK_LEVELS, FALLBACK_SKUS, LEVELS, OF_EXPORT,
-    ONLY_OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
+    ONLY_OF_EXPORT, PLACES, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
 };
 use crate::files::error::{Problem, shown};
 
@@ -17,6 +17,21 @@ const LISTED: usize = 60;
 
 /// The name in `--column` for a quantity that leaves out the units of open orders.
 const AVAILABLE_UNITS: &str = "available";
+
+/// Follows the advice to name the column of quantities. An unknown header, such as `received`, may mean a delivery.
+const SETS_COUNTS: &str =
+    "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
+
+/// What the rows of a file are for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Work {
+    /// Their quantities replace the stock.
+    Count,
+    /// Likewise, but a column of products can take the place of the quantities.
+    Regrouping,
+    /// Their quantities are added. No column of levels matters.
+    Delivery,
+}
 
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +73,18 @@ pub(crate) struct NamedColumn {
     header: String,
     /// Whether the column is a quantity that has only the available units.
     is_available: bool,
+}
+
+impl NamedColumn {
+    /// Its name in `--column`, if only a count can have such a column.
+    pub(super) fn of_count_only(&self) -> Option<&'static str> {
+        match self.role {
+            _ if self.header.is_empty() => None,
+            Role::Quantity if self.is_available => Some(AVAILABLE_UNITS),
+            Role::Expected => Some(self.role.name()),
+            _ => None,
+        }
+    }
 }
 
 impl FromStr for NamedColumn {
@@ -110,15 +137,12 @@ pub(crate) struct Columns {
     pub(super) on_hand: Option<usize>,
     /// The column that says whether the other system counts an article, and its word for "no".
     pub(super) tracker: Option<(usize, &'static str)>,
+    /// The columns that may have warehouses, if none is read and the user has not said so.
+    pub(super) unread_places: Vec<usize>,
 }
 
 impl Columns {
-    /// If the import `regroups`, a column of products can take the place of the quantities.
-    pub(super) fn new(
-        cells: &[&str],
-        named: &[NamedColumn],
-        regroups: bool,
-    ) -> Result<Self, Mismatch> {
+    pub(super) fn new(cells: &[&str], named: &[NamedColumn], work: Work) -> Result<Self, Mismatch> {
         let mut columns = Self {
             headers: cells.iter().map(|cell| (*cell).to_owned()).collect(),
             simplified: cells.iter().map(|cell| simplified(cell)).collect(),
@@ -128,10 +152,19 @@ impl Columns {
             unavailable: Vec::new(),
             on_hand: None,
             tracker: None,
+            unread_places: Vec::new(),
         };
         columns.committed = columns.with_header(COMMITTED);
-        if let Err(cause) = columns.assign(named, regroups) {
+        if let Err(cause) = columns.assign(named, work) {
             return Err(columns.mismatch(named, &cause));
+        }
+        let is_named = named.iter().any(|named| named.role == Role::Warehouse);
+        if !is_named && columns.position(Role::Warehouse).is_none() {
+            columns.unread_places = columns.with_header(PLACES);
+        }
+        if work == Work::Delivery {
+            columns.committed.clear();
+            return Ok(columns);
         }
         if columns.reads_available_units() {
             columns.committed.clear();
@@ -243,7 +276,8 @@ impl Columns {
         position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
     }
 
-    fn assign(&mut self, named: &[NamedColumn], regroups: bool) -> Result<(), String> {
+    fn assign(&mut self, named: &[NamedColumn], work: Work) -> Result<(), String> {
+        let regroups = work == Work::Regrouping;
         let quantities = || named.iter().filter(|named| named.role == Role::Quantity);
         let is_contradicted = |available: &NamedColumn| {
             quantities().any(|other| {
@@ -267,7 +301,8 @@ impl Columns {
             named.is_available && self.quantity_is_one_of(&[&simplified(&named.header)])
         });
         for role in Role::ALL {
-            if named.iter().all(|named| named.role != role) {
+            let is_read = work != Work::Delivery || role != Role::Expected;
+            if is_read && named.iter().all(|named| named.role != role) {
                 self.positions[role as usize] = self.only(role, self.known_headers(role))?;
             }
         }
@@ -278,10 +313,16 @@ impl Columns {
         let has_work = has(Role::Quantity) || (regroups && has(Role::ProductId));
         if !has_work {
             let mut advice = self.offers();
-            if has(Role::ProductId) {
-                advice += ", or --regroup to change only products";
-            } else if regroups {
-                advice += " or --column product_id=HEADER";
+            match work {
+                Work::Delivery => {}
+                Work::Regrouping => advice += " or --column product_id=HEADER",
+                Work::Count if has(Role::ProductId) => {
+                    advice += ", or --regroup to change only products";
+                }
+                Work::Count => {}
+            }
+            if work == Work::Count {
+                advice = format!("{advice}. {SETS_COUNTS}");
             }
             return Err(format!("no column has quantities: use {advice}"));
         }

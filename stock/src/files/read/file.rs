@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 
-use super::columns::{Columns, Role};
+use super::columns::{Columns, NamedColumn, Role};
 use super::header::Header;
 use super::number::{Decimal, proven_decimal};
 use super::options::Options;
+use super::places::PlaceSearch;
 use super::source::Source;
 use super::table::Table;
 use super::unnamed::NameSearch;
@@ -23,10 +24,16 @@ pub(crate) struct StockFile {
     pub(crate) rows: usize,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
+    /// The warning about a column of several places that is not read.
+    pub(crate) unread_places: Option<String>,
 }
 
 impl StockFile {
     pub(crate) fn new(source: Source, options: &Options) -> Result<Self, FileError> {
+        let of_count = options.column.iter().find_map(NamedColumn::of_count_only);
+        if let Some(name) = of_count.filter(|_| options.add.is_some()) {
+            return Err(FileError::ColumnOfCount(name));
+        }
         let header = Header::find(&source, options)?;
         let has_names = options.warehouse.iter().any(|named| !named.name.is_empty());
         if has_names && header.columns.position(Role::Warehouse).is_none() {
@@ -42,6 +49,7 @@ impl StockFile {
             decimals: HashMap::new(),
             rows: 0,
             naming_advice: String::new(),
+            unread_places: None,
         };
         file.measure()?;
         Ok(file)
@@ -70,11 +78,12 @@ impl StockFile {
         Ok(table)
     }
 
-    /// Counts the rows, and finds the decimal marks and the advice for rows without a SKU.
+    /// Counts the rows, and finds the decimal marks, the advice for rows without a SKU, and places that are not read.
     fn measure(&mut self) -> Result<(), FileError> {
         let mut table = self.table()?;
         let columns = &self.header.columns;
         let mut names = NameSearch::new(columns);
+        let mut places = PlaceSearch::new(columns);
         while let Some(row) = table.next_row(Some(columns))? {
             self.rows += 1;
             let cells = row.cells();
@@ -82,6 +91,7 @@ impl StockFile {
                 continue;
             }
             names.add(&cells);
+            places.add(&cells);
             for position in columns.read_positions() {
                 if let Some(shown) = cells.get(position).and_then(|cell| proven_decimal(cell)) {
                     let decimal = self.decimals.entry(position).or_insert(Some(shown));
@@ -90,6 +100,7 @@ impl StockFile {
             }
         }
         self.naming_advice = names.into_advice();
+        self.unread_places = places.into_warning();
         Ok(())
     }
 }

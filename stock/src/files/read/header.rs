@@ -88,7 +88,7 @@ impl Search {
             if !lines.contains(&row.line) {
                 continue;
             }
-            match Columns::new(&row.cells(), &options.column, options.regroup) {
+            match Columns::new(&row.cells(), &options.column, options.work()) {
                 Ok(columns) => {
                     return Ok(Some(Header {
                         line: row.line,

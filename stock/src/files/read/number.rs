@@ -83,6 +83,16 @@ pub(super) fn may_be_rounded(cell: &str) -> bool {
     Scientific::of(Signed::of(cell).size).is_some_and(|number| number.is_padded())
 }
 
+/// Whether this is a number like `+12`, which looks like a change and not like a count.
+pub(super) fn has_plus(cell: &str) -> bool {
+    without_text_mark(cell).starts_with('+')
+}
+
+fn without_text_mark(cell: &str) -> &str {
+    let text = text_of_formula(cell).or_else(|| cell.strip_prefix('\''));
+    text.unwrap_or(cell)
+}
+
 pub(crate) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -101,8 +111,7 @@ struct Signed<'a> {
 impl<'a> Signed<'a> {
     /// Accountants write `(2)` and `2-` for `-2`.
     fn of(cell: &'a str) -> Self {
-        let text = text_of_formula(cell).or_else(|| cell.strip_prefix('\''));
-        let text = text.unwrap_or(cell);
+        let text = without_text_mark(cell);
         let negative = text.strip_prefix(['-', '−', '–']);
         let negative = negative.or_else(|| text.strip_suffix('-'));
         let negative = negative.or_else(|| text.strip_prefix('(')?.strip_suffix(')'));

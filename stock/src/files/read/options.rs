@@ -4,12 +4,18 @@ use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 
-use super::columns::NamedColumn;
+use super::columns::{NamedColumn, Work};
 use super::number::Decimal;
+use crate::domain::note::{MAX_REFERENCE, Reference};
 use crate::domain::operation::Id;
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
+    /// Add the quantities to the stock, as the delivery with this id. Without it, they replace the stock. A second import
+    /// with the same id adds nothing twice.
+    #[arg(long, value_name = "ID", value_parser = delivery)]
+    #[arg(conflicts_with_all = ["negative", "repeats", "absent", "below_committed", "create_only", "regroup"])]
+    pub(crate) add: Option<Reference>,
     /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
     /// available=HEADER reads a quantity that leaves out the units of open orders.
     #[arg(long, value_name = "NAME=HEADER")]
@@ -30,7 +36,7 @@ pub(crate) struct Options {
     /// What several rows of one record do: agree on its quantity, or add their quantities.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "agree")]
-    pub(crate) repeats: Repeats,
+    pub(super) repeats: Repeats,
     /// What happens to available units of records that the file lacks, in its warehouses: keep or zero.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "keep")]
@@ -45,6 +51,27 @@ pub(crate) struct Options {
     /// Give existing variants the product_id of their rows, in all warehouses. The file then needs no quantities.
     #[arg(long)]
     pub(crate) regroup: bool,
+}
+
+impl Options {
+    pub(super) fn work(&self) -> Work {
+        match (&self.add, self.regroup) {
+            (Some(_), _) => Work::Delivery,
+            (None, true) => Work::Regrouping,
+            (None, false) => Work::Count,
+        }
+    }
+
+    /// Whether the rows of one record are added up.
+    pub(crate) fn sums_rows(&self) -> bool {
+        self.add.is_some() || self.repeats == Repeats::Add
+    }
+}
+
+fn delivery(id: &str) -> Result<Reference, String> {
+    let expected =
+        |_| format!("expected 1 to {MAX_REFERENCE} characters without control characters");
+    Reference::new(id).map_err(expected)
 }
 
 /// What a quote at the start of a cell means.
@@ -64,7 +91,7 @@ pub(super) enum Negative {
 
 /// What several rows of one record do.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Repeats {
+pub(super) enum Repeats {
     #[default]
     Agree,
     Add,

@@ -16,6 +16,8 @@ pub(crate) struct Entry<T> {
     pub(crate) content: Result<Option<T>, Problem>,
     /// The record that the row names, also if it is invalid or has no quantity.
     pub(crate) name: Option<Name>,
+    /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any warehouse.
+    pub(crate) guesses: Vec<Name>,
     /// A hash of all cells.
     pub(crate) text: u64,
     pub(crate) warnings: Vec<Problem>,
@@ -26,12 +28,18 @@ impl<T> Entry<T> {
         self.content.as_ref().ok()?.as_ref()
     }
 
+    /// Its name, or else the guesses.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
+        self.name.iter().chain(&self.guesses)
+    }
+
     /// Converts or rejects the content of a valid row.
     pub(crate) fn and_then<U>(self, convert: impl FnOnce(T) -> Result<U, Problem>) -> Entry<U> {
         Entry {
             line: self.line,
             content: self.content.and_then(|row| row.map(convert).transpose()),
             name: self.name,
+            guesses: self.guesses,
             text: self.text,
             warnings: self.warnings,
         }

@@ -7,6 +7,17 @@ use crate::files::read::escape::INVISIBLE;
 pub(super) const SKUS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSES: &[&str] = &["warehouse", "warehouseid", "sourcecode", "location"];
 
+/// Other headers of warehouses, such as Zoho's. Such a column gets a warning, and is read only with `--column`.
+pub(super) const PLACES: &[&str] = &[
+    "warehousename",
+    "warehousecode",
+    "locationname",
+    "locationcode",
+    "locationid",
+    "inventorylocation",
+    "stocklocation",
+];
+
 /// Units that were counted. Beside such a column, a level is the stock before the count.
 pub(super) const COUNTS: &[&str] = &["counted", "onhandnew"];
 

@@ -1,0 +1,111 @@
+//! Plans the rows of a delivery, whose units are added to the stock.
+//!
+//! Each record gets one request, whose id follows from the delivery and the record. So the log shows which records are
+//! booked, and the database applies no booking twice.
+
+use std::collections::HashMap;
+
+use sha2::{Digest as _, Sha256};
+
+use super::batches::Found;
+use super::plan::{Outcome, Plan};
+use crate::domain::note::Reference;
+use crate::domain::operation::{Quantity, StockKey};
+use crate::domain::request::RequestId;
+use crate::files::error::{Problem, shown};
+use crate::files::read::columns::{Columns, Role};
+use crate::files::read::rows::Row;
+use crate::inventory::{Error, Inventory};
+
+/// The units that earlier imports of a delivery have added to records.
+#[derive(Debug, Default)]
+pub(super) struct Booked(HashMap<StockKey, Quantity>);
+
+impl Booked {
+    pub(super) async fn read(
+        inventory: &Inventory,
+        delivery: &Reference,
+        keys: impl Iterator<Item = StockKey>,
+    ) -> Result<Self, Error> {
+        let mut ids = Vec::from_iter(keys.map(|key| request_id(delivery, key)));
+        if ids.is_empty() {
+            return Ok(Self::default());
+        }
+        // Sort the ids, so that the database reads each page of its index only once.
+        ids.sort_unstable();
+        let entries = inventory.instance().store().find_requests(&ids).await?;
+        let units = entries.into_iter().map(|entry| (entry.key, entry.quantity));
+        Ok(Self(units.collect()))
+    }
+
+    /// Compares a row, which has the sum of its record's rows, with what is booked.
+    pub(super) fn decide(&self, found: Found, delivery: &Reference, columns: &Columns) -> Outcome {
+        let Found { row, record, .. } = found;
+        let Some(units) = row.quantity else {
+            return Outcome::Blank;
+        };
+        match record.and_then(|record| self.0.get(&record.key)) {
+            Some(booked) if *booked == units => return Outcome::Booked,
+            Some(_) => return Outcome::Refused(other_quantity(&row, delivery, columns)),
+            None if units.get() == 0 && record.is_some() => return Outcome::Unchanged,
+            None => {}
+        }
+        let present = record.map_or(0, |record| record.levels.stock());
+        match Quantity::new(present + units.get()) {
+            Ok(stock) => Outcome::Changed(Box::new(Plan {
+                names: found.new_sku.is_some(),
+                row,
+                record,
+                stock,
+                is_short: false,
+                regroups: None,
+                adds: Some(units),
+                key: record.map(|record| record.key),
+            })),
+            Err(error) => {
+                let cause = format!("the stock of {} would be too large: {error}", row.name);
+                Outcome::Refused(row.problem(columns, Role::Quantity, cause))
+            }
+        }
+    }
+}
+
+/// The rejection of a row whose record has got other units from this delivery.
+pub(super) fn other_quantity(row: &Row, delivery: &Reference, columns: &Columns) -> Problem {
+    let cause = format!(
+        "the delivery {} has already added another quantity to {}. Give further units an id of \
+         their own, and write off units that did not arrive",
+        shown(delivery.as_str()),
+        row.name
+    );
+    row.problem(columns, Role::Quantity, cause)
+}
+
+/// The id of the request that books a delivery for a record. The delivery's own id may be too long, and have any
+/// characters. The ids of one delivery begin alike, which keeps them together in the database's index.
+///
+/// NOTE: this must never change, or a later version would book a delivery again.
+pub(super) fn request_id(delivery: &Reference, key: StockKey) -> RequestId {
+    let digest = hex::encode(&Sha256::digest(delivery.as_str())[..13]);
+    let (variant, warehouse) = (key.variant_id.get(), key.warehouse_id.get());
+    RequestId::stored(format!("add:{digest}:{variant:016x}:{warehouse:x}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::operation::Id;
+
+    #[test]
+    fn the_request_id_of_a_booking_never_changes_and_is_valid() {
+        let delivery = Reference::new("note-4711").unwrap();
+        let id = request_id(&delivery, StockKey::new(255, 99).unwrap());
+        assert_eq!(
+            id.as_str(),
+            "add:61df2db98cf3a9060a89b75176:00000000000000ff:63"
+        );
+        let largest = StockKey::new(Id::MAX.get(), Id::MAX.get()).unwrap();
+        let id = request_id(&delivery, largest);
+        assert_eq!(RequestId::new(id.as_str()).unwrap(), id);
+    }
+}

@@ -1,0 +1,54 @@
+//! Finds the records of a delivery that have an invalid row. Their other rows are only a part of the sum.
+
+use std::collections::HashMap;
+
+use super::batches::{Found, Mention};
+use crate::domain::operation::Id;
+use crate::domain::sku::Sku;
+use crate::files::error::Problem;
+use crate::files::read::columns::Columns;
+
+/// How rows name a variant. A SKU counts by itself too, because it may get its variant during the import.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+enum Variant {
+    Sku(Sku),
+    Id(Id),
+}
+
+/// The first invalid line of each record. Without a warehouse, the line may be meant for any record of the variant.
+#[derive(Debug, Default)]
+pub(super) struct Incomplete(HashMap<(Variant, Option<Id>), u64>);
+
+impl Incomplete {
+    pub(super) fn add(&mut self, mention: Mention) {
+        let ids = mention.variant_ids.into_iter().map(Variant::Id);
+        for variant in ids.chain(mention.sku.map(Variant::Sku)) {
+            let record = (variant, mention.warehouse_id);
+            self.0.entry(record).or_insert(mention.line);
+        }
+    }
+
+    /// Rejects a valid row if an invalid one may have further units of its record.
+    pub(super) fn check(&self, found: &Found, columns: &Columns) -> Result<(), Problem> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let name = &found.row.name;
+        let variants = [
+            name.sku.clone().map(Variant::Sku),
+            found.variant_id.map(Variant::Id),
+        ];
+        for variant in variants.into_iter().flatten() {
+            for warehouse_id in [Some(name.warehouse_id), None] {
+                if let Some(line) = self.0.get(&(variant.clone(), warehouse_id)) {
+                    let cause = format!(
+                        "the invalid line {line} may have further units of this record, and only \
+                         their whole sum is booked"
+                    );
+                    return Err(found.row.problem(columns, name.role(), cause));
+                }
+            }
+        }
+        Ok(())
+    }
+}

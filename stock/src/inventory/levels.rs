@@ -9,19 +9,21 @@ use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::sku::{Sku, WithSku};
 
 impl Inventory {
-    /// Returns the records of these SKUs in one warehouse, oldest first. SKUs without a record there are left out.
+    /// Returns the records that these SKUs have in these warehouses, oldest first.
     ///
     /// The absence of a SKU or a record is not cached, because no message announces a creation to other instances.
     pub(crate) async fn levels(
         &self,
         skus: &[Sku],
-        warehouse_id: Id,
+        warehouse_ids: &[Id],
     ) -> Result<Vec<WithSku<StockRecord>>, Error> {
-        let key = |variant_id| StockKey {
-            variant_id,
-            warehouse_id,
-        };
-        let mut keys = Vec::from_iter(self.variants_of(skus).await?.into_values().map(key));
+        let mut keys = Vec::with_capacity(skus.len() * warehouse_ids.len());
+        for variant_id in self.variants_of(skus).await?.into_values() {
+            keys.extend(warehouse_ids.iter().map(|&warehouse_id| StockKey {
+                variant_id,
+                warehouse_id,
+            }));
+        }
         // Remove duplicate keys. After a rename the old SKU still works, so two SKUs can name the same record.
         keys.sort_unstable();
         keys.dedup();

@@ -3,7 +3,7 @@
 mod body;
 mod bounded;
 mod idempotency_key;
-mod sku_query;
+mod repeated;
 mod url_fields;
 
 use axum::extract::{FromRequestParts, Path, Query};
@@ -15,7 +15,7 @@ use utoipa::IntoParams;
 pub(super) use self::body::{Body, LineCount};
 pub(super) use self::bounded::{Bounded, Listed};
 pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
-pub(super) use self::sku_query::{MAX_SKUS, skus_and_others};
+pub(super) use self::repeated::{MAX_SKUS, repeated_and_others};
 pub(super) use self::url_fields::CheckedInUrl;
 use crate::domain::operation::{Id, StockKey};
 use crate::service::app::App;
@@ -131,7 +131,7 @@ pub(super) fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PageSi
 }
 
 /// Only digits are allowed. The standard library would also accept a sign.
-fn parse_id(text: &str) -> Result<Id, String> {
+pub(super) fn parse_id(text: &str) -> Result<Id, String> {
     let number = text
         .parse()
         .ok()

@@ -6,13 +6,16 @@ use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::input::{MAX_SKUS, id, skus_and_others};
+use super::input::{MAX_SKUS, id, parse_id, repeated_and_others};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 use crate::inventory::Error;
 use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::service::record::Record;
+
+/// Most warehouses in a query.
+const MAX_WAREHOUSES: usize = 10;
 
 /// The parameters of a read by SKU.
 #[derive(Deserialize, IntoParams)]
@@ -27,9 +30,13 @@ pub(super) struct LevelsQuery {
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     warehouse_id: Option<Id>,
+    /// Several warehouses, instead of `warehouse_id`. Repeat the parameter for each.
+    #[param(value_type = Option<Vec<u64>>, style = Form, explode, max_items = 10, required = false)]
+    #[serde(default)]
+    warehouse_ids: Vec<String>,
 }
 
-/// The records of some SKUs in one warehouse.
+/// The records of some SKUs in some warehouses.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct LevelList {
     /// Oldest first, each with its present SKU.
@@ -38,14 +45,37 @@ pub(super) struct LevelList {
 
 impl LevelsQuery {
     fn of(uri: &Uri) -> Result<Self, Problem> {
-        let (sku, others) = skus_and_others(uri, 1..=MAX_SKUS)?;
-        Ok(Self { sku, ..others })
+        let repeated = [("sku", 1..=MAX_SKUS), ("warehouse_ids", 0..=MAX_WAREHOUSES)];
+        let ([sku, warehouse_ids], others) = repeated_and_others(uri, &repeated)?;
+        Ok(Self {
+            sku,
+            warehouse_ids,
+            ..others
+        })
+    }
+
+    fn warehouses(&self) -> Result<Vec<Id>, Problem> {
+        if self.warehouse_ids.is_empty() {
+            return Ok(vec![self.warehouse_id.unwrap_or_default()]);
+        }
+        if self.warehouse_id.is_some() {
+            let detail =
+                "the URL has `warehouse_id` and `warehouse_ids`; expected only one of them";
+            return Err(Problem::invalid(detail));
+        }
+        let invalid = |error| {
+            Problem::invalid(format!(
+                "warehouse_ids: {error}; repeat the parameter for each"
+            ))
+        };
+        let ids = self.warehouse_ids.iter();
+        ids.map(|text| parse_id(text).map_err(invalid)).collect()
     }
 }
 
 /// Get the records of some SKUs, through the cache
 ///
-/// For product pages. SKUs without a record in the warehouse are left out. The records can be as stale as a record that is
+/// For product pages. A SKU has an item for each of the warehouses in which it has a record. The records can be as stale as a record that is
 /// read by its ids. `GET /v1/stocks` reads from the database.
 #[utoipa::path(
     get, path = "/v1/levels", tag = "stocks", params(LevelsQuery),
@@ -58,8 +88,8 @@ pub(super) async fn read_levels(
     let query = LevelsQuery::of(&uri)?;
     let skus: Result<Vec<_>, _> = query.sku.iter().map(|sku| Sku::new(sku)).collect();
     let skus = skus.map_err(Error::from)?;
-    let warehouse_id = query.warehouse_id.unwrap_or_default();
-    let records = app.read(app.inventory.levels(&skus, warehouse_id)).await?;
+    let warehouses = query.warehouses()?;
+    let records = app.read(app.inventory.levels(&skus, &warehouses)).await?;
     for record in &records {
         app.room.requests.count_use(&record.item);
     }

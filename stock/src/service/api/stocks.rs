@@ -10,7 +10,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{
-    InPath, InQuery, MAX_SKUS, PageQuery, RecordPath, id, ids, limit, skus_and_others,
+    InPath, InQuery, MAX_SKUS, PageQuery, RecordPath, id, ids, limit, repeated_and_others,
 };
 use super::response::{HoldItem, List, LogItem};
 use crate::domain::operation::Id;
@@ -96,7 +96,7 @@ pub(super) struct ListQuery {
 impl ListQuery {
     /// Parses the parameters. Only `sku` may be repeated.
     fn of(uri: &Uri) -> Result<Self, Problem> {
-        let (skus, query) = skus_and_others(uri, 0..=MAX_SKUS)?;
+        let ([skus], query) = repeated_and_others(uri, &[("sku", 0..=MAX_SKUS)])?;
         Ok(Self {
             sku: Some(skus).filter(|skus| !skus.is_empty()),
             ..query

@@ -72,8 +72,8 @@ pub struct Settings {
     /// Do not create or update the tables, like STOCK_MIGRATE=off
     #[arg(long, conflicts_with = "migrate")]
     pub no_migrate: bool,
-    /// URLs of the lock nodes, separated by commas: redis://, rediss:// (TLS) or unix:// [default: none; with SQLite,
-    /// in-process nodes]
+    /// URLs of the lock nodes, separated by commas: redis://, redis+sentinel://, redis+cluster:// or unix://. Write
+    /// rediss for TLS [default: none; with SQLite, in-process nodes]
     #[arg(long, env = "REDLOCK_NODES", hide_env_values = true)]
     pub redlock_nodes: Option<Secret>,
     /// How long a restarted lock node does not vote: max-ttl, off, or 1 to 86400 seconds

@@ -101,8 +101,31 @@ impl Advertised {
     }
 }
 
-/// The host and the port of a lock node. `None` for a Unix socket.
+/// The host and the port of a lock node, or of the first server in its URL. `None` for a Unix socket.
 fn node_address(url: &str) -> Option<(String, u16)> {
-    let url = Url::parse(url).ok()?;
+    let (_, rest) = url.split_once("://")?;
+    let hosts = rest.split(['/', '?']).next()?.rsplit('@').next()?;
+    let url = Url::parse(&format!("redis://{}", hosts.split(',').next()?)).ok()?;
     Some((url.host_str()?.to_owned(), url.port().unwrap_or(REDIS_PORT)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_of_lock_node_has_an_address_except_for_a_socket() {
+        for (url, expected) in [
+            ("redis://:a,b@one/2", Some(("one", 6379))),
+            ("redis+cluster://one:7000,two:7000", Some(("one", 7000))),
+            (
+                "redis+sentinel://me:a@[::1]:5,two/locks?sentinel_password=b",
+                Some(("[::1]", 5)),
+            ),
+            ("unix:///run/redis.sock", None),
+        ] {
+            let expected = expected.map(|(host, port)| (host.to_owned(), port));
+            assert_eq!(node_address(url), expected, "{url}");
+        }
+    }
 }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use redlock::{Builder, Redlock, SimNode};
+use redlock::node::mask_urls;
+use redlock::{Builder, ConfigError, Redlock, RestartGuard, SimNode};
 use url::Url;
 
 use super::config::{Config, LockSource};
@@ -72,6 +73,7 @@ impl Locks {
         } else {
             LeaseTimes::new(config.lock_ttl)
         };
+        warn_of_short_guard(config.restart_guard, lease.ttl);
         let handles = local.iter().map(LocalNode::handle).collect();
         Ok(Self {
             redlock: manager(config, handles, lease)?,
@@ -106,7 +108,7 @@ impl Locks {
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.
     pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
         let builder = || self.lease.builder().node_timeout(patience);
-        let builder = || builder().restart_guard(redlock::RestartGuard::Off);
+        let builder = || builder().restart_guard(RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
         let local = self.local.iter().map(|node| builder().node(node.handle()));
         // Ignore build errors. None can occur, because the instance's own lock manager was built from the same URLs.
@@ -128,10 +130,41 @@ fn manager(
     for node in local {
         builder = builder.node(node);
     }
-    builder
-        .restart_guard(config.restart_guard)
-        .build()
-        .map_err(|error| SettingsError::of_nodes(&urls, error))
+    // A cluster hides its restarts, so the guard could never begin. The database keeps the stock correct without it.
+    let are_clusters = !urls.is_empty() && urls.iter().all(|url| has_kind(url, "+cluster"));
+    let guard = match config.restart_guard {
+        RestartGuard::MaxTtl if are_clusters => RestartGuard::Off,
+        guard => guard,
+    };
+    let built = builder.restart_guard(guard).build();
+    built.map_err(|error| match error {
+        ConfigError::HiddenRestarts { node } => {
+            let reason =
+                format!("restarts of `{node}` go unnoticed; set REDLOCK_RESTART_GUARD=off");
+            SettingsError::new("REDLOCK_NODES", mask_urls(&urls.join(",")), reason)
+        }
+        error => SettingsError::of_nodes(&urls, error),
+    })
+}
+
+/// Warns of a fixed restart guard that can end before a lease which the node has forgotten.
+fn warn_of_short_guard(guard: RestartGuard, ttl: Duration) {
+    if let RestartGuard::For(guard) = guard
+        && guard <= ttl
+    {
+        tracing::warn!(
+            "REDLOCK_RESTART_GUARD is {} s, and leases last {} s (STOCK_LOCK_TTL), so a lease can get a second holder \
+             after a restart of lock nodes; set REDLOCK_RESTART_GUARD=max-ttl",
+            guard.as_secs(),
+            ttl.as_secs()
+        );
+    }
+}
+
+/// Whether the scheme of a URL ends like this.
+fn has_kind(url: &str, kind: &str) -> bool {
+    let scheme = url.split("://").next().unwrap_or_default();
+    scheme.to_ascii_lowercase().ends_with(kind)
 }
 
 /// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they may differ.
@@ -141,7 +174,22 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
         return LockNodes::new(["in-process"], LEASE);
     }
+    LockNodes::new(urls.iter().map(|url| identity(&without_logins(url))), LEASE)
+}
+
+/// The same nodes as 0.1.3 has stored them. It has kept some passwords of clusters and Sentinels in the compared value.
+pub(super) fn lock_nodes_with_logins(urls: &[String]) -> LockNodes {
     LockNodes::new(urls.iter().map(|url| identity(url)), LEASE)
+}
+
+/// Removes the logins from the URL of a cluster or of Sentinels. With several ports, it is no standard URL.
+fn without_logins(url: &str) -> String {
+    let has_several_hosts = has_kind(url, "+cluster") || has_kind(url, "+sentinel");
+    let Some((scheme, rest)) = url.split_once("://").filter(|_| has_several_hosts) else {
+        return url.to_owned();
+    };
+    let rest = rest.split('?').next().unwrap_or_default();
+    format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or_default())
 }
 
 fn identity(url: &str) -> String {
@@ -165,5 +213,19 @@ mod tests {
         );
         assert_ne!(identity("redis://a:1/2"), identity("redis://a:1/3"));
         assert_ne!(identity("redis://a:1"), identity("redis://b:1"));
+    }
+
+    #[test]
+    fn sentinels_and_clusters_are_the_same_with_any_password() {
+        let nodes = |url: &str| lock_nodes(&[url.to_owned()]);
+        let plain = "redis+sentinel://a:1,b:2/locks";
+        let with_logins = "redis+sentinel://me:one@a:1,b:2/locks?sentinel_password=two";
+        assert_eq!(nodes(plain), nodes(with_logins));
+        assert_eq!(nodes(plain), lock_nodes_with_logins(&[plain.to_owned()]));
+        assert_ne!(nodes(plain), nodes("redis+sentinel://a:1,b:2/locks/3"));
+        assert_eq!(
+            nodes("rediss+cluster://:one@a:1,b:2"),
+            nodes("rediss+cluster://:two@a:1,b:2")
+        );
     }
 }

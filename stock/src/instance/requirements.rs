@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 
 use super::config::{Config, LockSource};
-use super::lock_nodes::lock_nodes;
+use super::lock_nodes::{lock_nodes, lock_nodes_with_logins};
 use super::mode::Mode;
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
@@ -86,7 +86,7 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };
-    if agreed == mine {
+    if agreed == mine || agreed == lock_nodes_with_logins(nodes) {
         return Ok(());
     }
     let reason = format!(

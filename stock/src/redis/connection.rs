@@ -7,7 +7,7 @@ use std::time::Duration;
 use redis::aio::MultiplexedConnection;
 use redis::{
     AsyncConnectionConfig, Client, ConnectionInfo, ErrorKind, ProtocolVersion, PushInfo, PushKind,
-    RedisError, RedisResult, Value,
+    RedisError, RedisResult, Script, Value,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -99,7 +99,8 @@ impl Connection {
     }
 }
 
-/// Rejects a node of Redis Cluster, and a Sentinel. Both accept a connection, and then reject most commands.
+/// Rejects a node of Redis Cluster, a Sentinel, and a sharded database. They accept a connection, and then reject most
+/// commands.
 async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let mut hello = redis::cmd("HELLO");
     let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
@@ -107,10 +108,32 @@ async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let why = match mode.transpose()?.as_deref() {
         Some("cluster") => "it is a node of Redis Cluster; use a single server",
         Some("sentinel") => "it is a Sentinel; use the address of the Redis server itself",
+        _ if is_sharded(commands).await? => {
+            "it is sharded, and rejects calls across hash slots; use a single server"
+        }
         _ => return Ok(()),
     };
     let kind = ErrorKind::InvalidClientConfig;
     Err((kind, "this server is not supported", why.to_owned()).into())
+}
+
+/// Whether the server rejects a script with keys of two hash slots. Some sharded databases allow plain commands across
+/// slots, so only a script shows it. Other rejections are left to the real calls.
+async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
+    let script = Script::new("return 0");
+    let mut call = script.key(DATABASE);
+    match call
+        .key(DATABASE_ADDRESS)
+        .invoke_async::<()>(commands)
+        .await
+    {
+        Ok(()) => Ok(false),
+        Err(error) if error.code().is_none() => Err(error),
+        Err(error) => {
+            let text = error.to_string().to_lowercase();
+            Ok(text.contains("crossslot") || text.contains("same slot"))
+        }
+    }
 }
 
 /// A server that does not know a command repeats its arguments. Those of the login contain the password.

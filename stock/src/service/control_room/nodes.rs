@@ -14,7 +14,7 @@ use crate::instance::{LocalNode, Locks};
 /// A node that takes longer counts as hanging.
 const HUNG_AFTER: Duration = Duration::from_millis(300);
 
-/// The resource that is inspected. No client locks it.
+/// How the names begin that are inspected. No client locks them.
 const INSPECTED: &str = "lock:product_stock:room";
 
 /// A lock node.
@@ -49,12 +49,17 @@ struct CheckedNode {
     node: Node,
     /// When the node entered its state.
     since: Instant,
+    /// How many checks have succeeded. Each inspects another name, until one fails. So a single shard of a cluster soon
+    /// fails for good, whichever hash slots it has.
+    successes: u64,
 }
 
 /// Why a node has not responded.
 struct Silence {
     state: &'static str,
     detail: String,
+    /// Whether the server has rejected the request, as a server of the wrong kind does.
+    is_rejection: bool,
 }
 
 impl NodeChecks {
@@ -78,8 +83,7 @@ impl NodeChecks {
     pub(super) async fn check(&mut self, local: &[LocalNode]) {
         let runs = |index| local.get(index).is_some_and(LocalNode::is_up);
         let nodes = self.nodes.iter().enumerate();
-        let responses =
-            join_all(nodes.map(|(index, node)| round_trip(&node.client, runs(index)))).await;
+        let responses = join_all(nodes.map(|(index, node)| round_trip(node, runs(index)))).await;
         let results = responses.into_iter().zip(self.redlock.node_status());
         for (node, (response, (_, barred))) in self.nodes.iter_mut().zip(results) {
             node.update(response, barred);
@@ -92,15 +96,19 @@ impl NodeChecks {
 }
 
 /// Returns the time until the response. A node that `runs` hangs, even if its connection was given up.
-async fn round_trip(client: &Redlock, runs: bool) -> Result<Duration, Silence> {
+async fn round_trip(node: &CheckedNode, runs: bool) -> Result<Duration, Silence> {
+    let inspection = node
+        .client
+        .inspect(format!("{INSPECTED}:{}", node.successes));
     let asked = Instant::now();
     let hung = || Silence {
         state: "hung",
         detail: format!("no answer within {} ms", millis(HUNG_AFTER)),
+        is_rejection: false,
     };
     // Put a timeout around `inspect`, because its own timeout is longer while it opens a connection. One hanging node
     // would otherwise delay the results of all other nodes.
-    let Ok(inspection) = tokio::time::timeout(HUNG_AFTER, client.inspect(INSPECTED)).await else {
+    let Ok(inspection) = tokio::time::timeout(HUNG_AFTER, inspection).await else {
         return Err(hung());
     };
     match inspection.nodes.first().map(|node| &node.state) {
@@ -108,6 +116,7 @@ async fn round_trip(client: &Redlock, runs: bool) -> Result<Duration, Silence> {
         Some(NodeState::Error(failure)) => Err(Silence {
             state: "down",
             detail: failure.to_string(),
+            is_rejection: failure.cause == Cause::Protocol,
         }),
         _ => Ok(asked.elapsed()),
     }
@@ -127,13 +136,21 @@ impl CheckedNode {
             client,
             node,
             since: Instant::now(),
+            successes: 0,
         }
     }
 
     fn update(&mut self, response: Result<Duration, Silence>, barred: Option<Cause>) {
         let took = response.as_ref().ok().map(Duration::as_secs_f64);
+        self.successes += u64::from(response.is_ok());
+        if let Err(silence) = &response
+            && silence.is_rejection
+            && self.node.detail.as_ref() != Some(&silence.detail)
+        {
+            tracing::warn!(error = silence.detail, "a lock node rejects requests");
+        }
         let (state, detail) = match (response, barred) {
-            (Err(Silence { state, detail }), _) => (state, Some(detail)),
+            (Err(Silence { state, detail, .. }), _) => (state, Some(detail)),
             (Ok(_), Some(cause)) => ("not_voting", Some(cause.to_string())),
             (Ok(_), None) => ("up", None),
         };

@@ -10,6 +10,7 @@ mod clusters;
 #[cfg(feature = "server-tests")]
 mod copy;
 mod database;
+pub(crate) mod deliveries;
 #[cfg(feature = "server-tests")]
 mod feed;
 pub(crate) mod files;

@@ -8,9 +8,11 @@ mod deploy_files;
 mod deployment;
 mod documents;
 mod galera;
+mod lock_nodes;
 mod nginx;
 pub(crate) mod outages;
 mod python;
+mod recipes;
 mod restore;
 #[cfg(target_os = "linux")]
 mod rows_read;

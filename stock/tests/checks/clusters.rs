@@ -1,11 +1,13 @@
 //! A sale goes on while the writing server of a cluster fails.
 
+mod mistakes;
 mod sale;
 
 use std::time::Instant;
 
 use serde_json::json;
 use testkit::{SqlServer, eventually};
+use tokio_util::task::AbortOnDropHandle;
 
 use self::sale::Sale;
 use crate::support::cluster::{self, Cluster, ELECTION, Kind};
@@ -79,7 +81,7 @@ async fn newest_entry(server: &SqlServer) -> Vec<testkit::Row> {
     server.query("stock", newest).await.unwrap()
 }
 
-/// Starts an instance on the first server, and freezes all others.
+/// Starts an instance on the first server, and freezes all others before an order.
 async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
     let url = cluster::url([servers[0]]);
     let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
@@ -90,9 +92,17 @@ async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
     for other in &servers[1..] {
         other.pause().await.unwrap();
     }
+    let buyer = client.clone();
+    let order = async move {
+        buyer
+            .put("/v1/stocks/77/0", json!({"product_id": 7, "stock": 1}))
+            .await
+    };
+    let _order = AbortOnDropHandle::new(tokio::spawn(order));
     let response = client.until_readyz_contains("commits do not finish").await;
     assert_eq!(response.ok()["status"], "degraded");
-    eventually(SOON, async || writable().await == 0.0).await;
+    // This is far less than the minute after which an idle instance would notice it.
+    eventually(SOON / 3, async || writable().await == 0.0).await;
     // The alert for rejected writes needs a host that is up.
     let up = format!(r#"stock_database_up{{host="{}"}}"#, servers[0].addr());
     assert_eq!(service.figure(&up).await, 1.0);

@@ -170,7 +170,7 @@ pub(crate) async fn run(server: &SqlServer, sql: &str) {
     done.unwrap_or_else(|error| panic!("{sql}: {error}"));
 }
 
-async fn finds(server: &SqlServer, sql: &str) -> bool {
+pub(crate) async fn finds(server: &SqlServer, sql: &str) -> bool {
     tokio::time::sleep(PAUSE).await;
     let rows = server.query("", sql).await;
     rows.is_ok_and(|rows| !rows.is_empty())
@@ -189,7 +189,7 @@ async fn commits(server: &SqlServer) -> bool {
 }
 
 /// The statements of the manual that begin with this comment.
-fn recipe(start: &str) -> String {
+pub(crate) fn recipe(start: &str) -> String {
     let manual = Document::read(MANUAL);
     let mut blocks = manual.in_language("sql");
     let block = blocks.find(|block| block.text.starts_with(start));

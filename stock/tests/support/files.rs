@@ -1,12 +1,14 @@
 //! Runs `stock import` and `stock export`.
 
 use std::collections::BTreeMap;
+use std::process::Stdio;
 
 use stock::inventory::{Inventory, Selection};
 use stock::store::PageSize;
 use tempfile::TempDir;
+use tokio::process::Child;
 
-use crate::support::command::run;
+use crate::support::command::{command, run};
 use crate::support::program::Service;
 
 /// A folder for files, and the settings of all commands in it.
@@ -88,6 +90,13 @@ impl Shop {
             out: String::from_utf8(output.stdout).unwrap(),
             errors: String::from_utf8(output.stderr).unwrap(),
         }
+    }
+
+    /// Starts a command without waiting for it. It is killed when it is dropped.
+    pub(crate) fn spawn(&self, args: &[&str]) -> Child {
+        let mut command = command(&self.folder, args);
+        let silent = command.stdout(Stdio::null()).stderr(Stdio::null());
+        silent.envs(self.variables()).spawn().unwrap()
     }
 
     /// Saves `file.csv`, and imports it with these flags.

@@ -25,6 +25,11 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/README.md", "rust", "doc tests"),
     ("stock/README.md", "toml", "this file"),
     ("stock/docs/backup.md", "sh", "restore.rs"),
+    (
+        "stock/docs/backup.md",
+        "sql",
+        "checks/database/retention.rs",
+    ),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
     ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
     ("stock/docs/deploying.md", "nginx", "nginx.rs"),
@@ -51,7 +56,7 @@ stock() {
 
 /// Prepares a shell with the program, and a folder with the sample file where the repository has it.
 /// The only settings are a free port, and a shutdown without a pause.
-fn shell_with_stock(port: &Port) -> String {
+pub(super) fn shell_with_stock(port: &Port) -> String {
     let program = Path::new(program::STOCK);
     let (programs, port) = (program.parent().unwrap().display(), port.number());
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv");
@@ -67,7 +72,6 @@ fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
         "stock/README.md",
         "stock/docs/files.md",
         "stock/docs/orders.md",
-        "stock/docs/recipes.md",
     ] {
         let port = Port::draw().unwrap();
         let here = format!(":{}", port.number());

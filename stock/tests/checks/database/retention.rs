@@ -215,3 +215,32 @@ async fn together(store: &store::Store, keys: &[StockKey], requests: &[Request])
     transaction.append(&writes.entries).await.unwrap();
     transaction.commit().await.unwrap();
 }
+
+#[apply(on_every_database)]
+async fn the_manuals_query_finds_the_stock_on_an_earlier_date_also_after_pruning(
+    backend: &Backend,
+) {
+    let repository = backend.row_lock();
+    let add = async |key, units| {
+        let change = Change::new(key, Operation::Add, quantity(units));
+        repository.change(change).await.unwrap();
+    };
+    let busy = make(repository.as_ref(), 10).await;
+    make(repository.as_ref(), 7).await;
+    add(busy, 5).await;
+    let earlier = "UPDATE product_stock_logs SET created_at = '2019-12-31 23:59:59'";
+    backend.by_hand(earlier).await;
+    add(busy, 1).await;
+    add(busy, 2).await;
+    make(repository.as_ref(), 3).await;
+
+    let manual = testkit::documents::Document::read("stock/docs/backup.md");
+    let query = &manual.in_language("sql").next().unwrap().text;
+    // Keep only the column of the stock, because `by_hand` returns the first one.
+    let query = query.replace("skus.sku, stocks.variant_id, stocks.warehouse_id,", "");
+    let query = query.replace("2027-01-01", "2020-01-01");
+    assert_eq!(backend.by_hand(&query).await, [15, 7, 0].map(Some));
+    let prune = "DELETE FROM product_stock_logs WHERE created_at < '2020-01-01'";
+    backend.by_hand(prune).await;
+    assert_eq!(backend.by_hand(&query).await, [15, 7, 0].map(Some));
+}

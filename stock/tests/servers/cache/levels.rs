@@ -92,13 +92,17 @@ async fn sell(client: &Client, order: u64, sku: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_thousand_reads_need_no_query_after_the_first_read_or_the_warm_up() {
     let skus = Vec::from_iter((10..30).map(|number| format!("SKU-{number}")));
-    let records = Vec::from_iter(skus.iter().map(|sku| (sku.as_str(), 0)));
+    let in_both = |sku| [(sku, 0), (sku, 99)];
+    let records = Vec::from_iter(skus.iter().map(String::as_str).flat_map(in_both));
     let site = Site::new(Backend::own_server().await, &records).await;
-    let page = format!("sku={}", skus.join("&sku="));
+    let page = format!(
+        "sku={}&warehouse_ids=0&warehouse_ids=99",
+        skus.join("&sku=")
+    );
     let (_cold, client) = site.serve(&[]).await;
     site.log_queries().await;
     let first = levels(&client, &page).await;
-    assert_eq!(first.as_array().unwrap().len(), 20);
+    assert_eq!(first.as_array().unwrap().len(), 40);
     assert_eq!(site.queries().await, 2, "one for SKUs, and one for records");
     for _ in 0..100 {
         for later in join_all((0..10).map(|_| levels(&client, &page))).await {
@@ -114,6 +118,15 @@ async fn a_thousand_reads_need_no_query_after_the_first_read_or_the_warm_up() {
     let before = site.queries().await;
     assert_eq!(levels(&client, &page).await, first);
     assert_eq!(site.queries().await, before);
+
+    // The command cannot load SKUs, because only instances cache them.
+    site.run(&["cache", "clear"], &[]).await;
+    site.run(&["cache", "warm"], &[("STOCK_CACHE_WARM", &skus.join(","))])
+        .await;
+    let (_cold, client) = site.serve(&[]).await;
+    let before = site.queries().await;
+    assert_eq!(levels(&client, &page).await, first);
+    assert_eq!(site.queries().await, before + 1);
 }
 
 /// A cached record lasts five minutes, so only a message can bring a change within `SOON`.

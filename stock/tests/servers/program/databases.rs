@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tempfile::TempDir;
-use testkit::{Port, Proxy, RedisServer, SqlServer, eventually};
+use testkit::{Delivery, Port, Proxy, RedisCluster, RedisServer, SqlServer, eventually};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 
@@ -112,8 +112,22 @@ async fn another_product_is_named_and_not_called_too_old() {
     assert!(said.contains("TiDB-v8.5.3 is not supported"), "{said}");
 }
 
+/// A proxy that hides the mode of a cluster's only shard, like a sharded database behind one address.
+async fn without_cluster_mode(shard: &RedisServer) -> Proxy {
+    let hide = |_, bytes: &mut Vec<u8>| {
+        let mode = b"mode\r\n$7\r\ncluster";
+        if let Some(at) = bytes.windows(mode.len()).position(|found| found == mode) {
+            bytes.splice(at..at + mode.len(), *b"mode\r\n$10\r\nstandalone");
+        }
+        Delivery::Whole
+    };
+    Proxy::with_hook(shard.addr(), hide).await
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cache_in_redis_cluster_or_at_a_sentinel_is_named() {
+async fn a_cache_in_redis_cluster_at_a_sentinel_or_in_a_sharded_database_is_named() {
+    let shard = RedisCluster::single_shard().await.unwrap();
+    let sharded = without_cluster_mode(&shard).await;
     let cluster = RedisServer::builder().in_cluster();
     let cluster = cluster.start().await.unwrap();
 
@@ -137,6 +151,10 @@ async fn a_cache_in_redis_cluster_or_at_a_sentinel_is_named() {
     for (port, name) in [
         (cluster.port(), "Redis Cluster"),
         (sentinel.number(), "a Sentinel"),
+        (
+            sharded.addr().port(),
+            "across hash slots; use a single server",
+        ),
     ] {
         let port = port.to_string();
         let settings = [

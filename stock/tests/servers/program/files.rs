@@ -6,7 +6,7 @@ use serde_json::json;
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use testkit::{Port, RedisServer, eventually};
 
-use crate::checks::files;
+use crate::checks::{deliveries, files};
 use crate::support::backends::Backend;
 use crate::support::files::{Said, Shop, levels};
 
@@ -42,6 +42,32 @@ async fn a_stock_take_during_a_sale_reaches_resident_records() {
     );
     let shop = shop_with_redis(&backend, &redis, "resident");
     files::a_stock_take_during_a_sale(&shop, LAG).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delivery_during_a_sale_adds_each_unit_once_despite_kills_and_a_second_import() {
+    let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::start());
+    let redis = redis.unwrap();
+    let shop = shop_with_redis(&backend, &redis, "redlock");
+    deliveries::killed_and_repeated_during_a_sale(&shop).await;
+}
+
+#[tokio::test]
+async fn a_delivery_reaches_caches_and_resident_records() {
+    for repository in ["redlock", "resident"] {
+        let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::start());
+        let redis = redis.unwrap();
+        let shop = shop_with_redis(&backend, &redis, repository);
+        shop.apply("sku,variant_id,stock\nA,1,10\n").await;
+        let program = shop.serve().await;
+        let client = &program.client;
+        client.change(1, "lock", json!({"quantity": 10})).await.ok();
+        let said = shop.apply_with("sku,qty\nA,5\n", &["--add", "7"]).await;
+        said.is(0, "0 created, 1 added to, 0 already booked");
+        let shown = async || client.get("/v1/stocks/1/0").await.ok();
+        eventually(LAG, async || shown().await["available_stock"] == 5).await;
+        client.change(1, "lock", json!({"quantity": 5})).await.ok();
+    }
 }
 
 #[tokio::test]

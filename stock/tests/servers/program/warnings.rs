@@ -1,4 +1,4 @@
-//! Warnings at the start, about a database that can lose commits or is not supported.
+//! Warnings at the start, about a database that can lose commits or is not supported, and about the restart guard.
 
 use std::time::Duration;
 
@@ -50,4 +50,15 @@ async fn a_server_that_is_not_supported_is_named_at_the_start() {
     let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
     let warning = "not supported: MySQL before 8.0.16";
     eventually(SOON, async || service.log().contains(warning)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fixed_restart_guard_gets_a_warning_unless_it_outlasts_the_leases() {
+    for (guard, warns) in [("12", true), ("31", false), ("max-ttl", false)] {
+        let settings = [("REDLOCK_RESTART_GUARD", guard), ("STOCK_LOCK_TTL", "30")];
+        let service = Service::start(&settings).await;
+        eventually(SOON, async || service.log().contains("listening")).await;
+        let said = service.log();
+        assert_eq!(said.contains("REDLOCK_RESTART_GUARD is"), warns, "{said}");
+    }
 }

@@ -1,5 +1,7 @@
 //! Which host of the database an instance uses, and what its metrics say of each.
 
+use std::time::Instant;
+
 use serde_json::json;
 use testkit::{SqlServer, eventually};
 
@@ -135,13 +137,49 @@ async fn a_shop_without_requests_reports_the_state_of_its_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_idle_instance_makes_no_further_trial_commit_for_its_checks_and_probes() {
+    let server = server().await;
+    let count =
+        "CREATE TABLE trials (number BIGINT); CREATE TRIGGER counted AFTER UPDATE ON stock_facts
+        FOR EACH ROW INSERT INTO trials VALUES (NEW.number)";
+    server.query("test", count).await.unwrap();
+    let service = serve(&[&server]).await;
+    until_gauge(&service, WRITABLE, 1).await;
+    let began = Instant::now();
+    // Each check and each new probe tries an `UPDATE` that changes nothing.
+    let updates = async || {
+        let rows = server
+            .query("", "SHOW GLOBAL STATUS LIKE 'Com_update'")
+            .await;
+        rows.unwrap()[0][1]
+            .as_ref()
+            .unwrap()
+            .parse::<u64>()
+            .unwrap()
+    };
+    let before = updates().await;
+    eventually(SOON, async || updates().await >= before + 2).await;
+    eventually(SOON, async || {
+        service.get("/readyz").await;
+        updates().await >= before + 8
+    })
+    .await;
+    let trials = server.query("test", "SELECT number FROM trials").await;
+    assert!(trials.unwrap().len() as u64 <= began.elapsed().as_secs() / 58);
+    let first = "SELECT 1 FROM stock_facts WHERE name = 'trial'";
+    assert_eq!(server.query("test", first).await.unwrap().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_host_of_a_list_has_a_gauge() {
     let (first, second) = tokio::join!(server(), server());
     let service = serve(&[&first, &second]).await;
     // Both take writes, so the instance uses neither.
     until_gauge(&service, WRITABLE, 0).await;
     until_gauge(&service, &up(&first), 1).await;
+    until_gauge(&service, "stock_database_primaries", 2).await;
     set_read_only(&first, "ON").await;
+    until_gauge(&service, "stock_database_primaries", 1).await;
     until_gauge(&service, WRITABLE, 1).await;
     first.kill().await.unwrap();
     until_gauge(&service, &up(&first), 0).await;

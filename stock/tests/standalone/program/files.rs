@@ -1,6 +1,7 @@
 //! `stock import` and `stock export` on SQLite.
 
 mod advice;
+mod deliveries;
 mod names;
 mod numbers;
 mod products;

@@ -40,11 +40,33 @@ async fn levels_are_the_items_of_the_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn levels_of_several_warehouses_have_each_record_once() {
+    let running = Running::start().await;
+    let client = &running.client;
+    for (sku, warehouse, stock) in [("MUG", 1, 200), ("TEE", 0, 3), ("MUG", 0, 0), ("MUG", 7, 9)] {
+        let record = json!({"sku": sku, "warehouse_id": warehouse, "stock": stock});
+        client
+            .post("/v1/stocks", json!({"records": [record]}))
+            .await
+            .ok();
+    }
+    let query = "warehouse_ids=0&sku=MUG&warehouse_ids=1&sku=TEE&warehouse_ids=0&warehouse_ids=4";
+    let levels = client.get(&format!("/v1/levels?{query}")).await.ok();
+    let stocks = levels["items"].as_array().unwrap().iter();
+    assert_eq!(
+        Vec::from_iter(stocks.map(|item| &item["stock"])),
+        [200, 3, 0]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn bad_parameters_get_their_limit() {
     let running = Running::start().await;
     let get = async |query: &str| running.client.get(&format!("/v1/levels{query}")).await;
     let skus = |count| format!("?{}", vec!["sku=A"; count].join("&"));
     assert_eq!(get(&skus(100)).await.ok(), json!({"items": []}));
+    let warehouses = |count| format!("?sku=A{}", "&warehouse_ids=1".repeat(count));
+    get(&warehouses(10)).await.ok();
     let ids = "warehouse_id: expected whole numbers from 0 to 9223372036854775807";
     for (query, detail) in [
         ("", "sku: 0 values; expected 1 to 100"),
@@ -57,6 +79,18 @@ async fn bad_parameters_get_their_limit() {
         ("?sku=A&warehouse_id=9223372036854775808", ids),
         ("?sku=A&warehouse_id=0&warehouse_id=1", "warehouse_id"),
         ("?sku=A&cursor=1", "`cursor`"),
+        ("?sku[]=A", "unknown field `sku[]`"),
+        ("?product_id=101", "unknown field `product_id`"),
+        (
+            &warehouses(11),
+            "warehouse_ids: 11 values; expected 1 to 10",
+        ),
+        ("?sku=A&warehouse_ids=0,1", "repeat the parameter for each"),
+        (
+            "?sku=A&warehouse_ids=",
+            "warehouse_ids: expected whole numbers",
+        ),
+        ("?sku=A&warehouse_id=0&warehouse_ids=0", "only one of them"),
     ] {
         let answer = get(query).await;
         answer.is_problem(422, "invalid_request");

@@ -54,3 +54,21 @@ async fn each_kind_of_warning_is_printed_once_with_its_number_of_rows() {
             .has_messages(1);
     }
 }
+
+#[tokio::test]
+async fn an_unread_column_with_several_places_gets_a_warning_with_its_flag() {
+    for header in ["Warehouse Name", "Location Name"] {
+        let shop = Shop::sqlite();
+        let file = |second| format!("sku,{header},stock\nA,Main,1\nB,{second},2\n");
+        shop.import(file("main"), &[]).await.is_clean();
+        let ignored = shop
+            .import(file("Depot"), &["--column", "warehouse="])
+            .await;
+        ignored.is_clean();
+        let flag = format!("--column 'warehouse={header}'");
+        shop.apply(file("Depot"))
+            .await
+            .is(0, "2 created, 0 reset, 0 unchanged")
+            .complains(&format!("warning: the column `{header}`"), &flag);
+    }
+}

@@ -1,0 +1,215 @@
+//! A replica that is writable beside its primary, on pairs of MariaDB and of MySQL.
+
+mod pair;
+
+use serde_json::json;
+use testkit::eventually;
+
+use self::pair::{Pair, Product, Replication};
+use crate::support::cluster::ELECTION;
+use crate::support::program::Service;
+
+const REPLICATES: &str = "it still replicates";
+const MAY_REPLICATE: &str = "needs SELECT on performance_schema.replication_applier_status";
+const LACKS_CHANGES: &str = "were not found there";
+
+/// A running instance, and how far the test has read its log.
+struct Instance {
+    service: Service,
+    read: usize,
+    /// Whether its user can see the replication.
+    has_grant: bool,
+}
+
+impl Instance {
+    async fn start(pair: &Pair, has_grant: bool) -> Self {
+        let url = pair.url(has_grant);
+        let settings = [("DATABASE_URL", &*url), ("STOCK_REPOSITORY", "row-lock")];
+        Self {
+            service: Service::start(&settings).await,
+            read: 0,
+            has_grant,
+        }
+    }
+
+    /// Waits until the log has these words, after those of the previous call.
+    async fn until_logged(&mut self, words: &str) {
+        println!("waiting for `{words}`");
+        let find = || self.service.log()[self.read..].find(words);
+        eventually(ELECTION, async || find().is_some()).await;
+        self.read += find().unwrap() + words.len();
+    }
+
+    /// Waits for the reason why it does not follow a replica whose primary is gone.
+    async fn until_it_doubts(&mut self, reason: &str) {
+        let reason = if self.has_grant {
+            reason
+        } else {
+            MAY_REPLICATE
+        };
+        self.until_logged(reason).await;
+    }
+
+    async fn try_to_sell(&self, order: &str) -> u16 {
+        let body = json!({"request_id": order, "order_id": order, "quantity": 1});
+        self.service.client.change(1, "lock", body).await.status
+    }
+
+    async fn sell(&self, order: &str) {
+        eventually(ELECTION, async || self.try_to_sell(order).await == 200).await;
+    }
+}
+
+/// Starts instances on a healthy pair: one for each kind of user.
+async fn open_shop(pair: &Pair) -> Vec<Instance> {
+    let mut instances = vec![Instance::start(pair, true).await];
+    instances[0].service.client.make(1, 100).await;
+    if pair.product == Product::MySql {
+        instances.push(Instance::start(pair, false).await);
+    }
+    instances
+}
+
+async fn make_replica_writable(pair: &Pair, instances: &mut [Instance]) {
+    pair.replica().set_read_only(false).await;
+    for instance in instances {
+        instance.until_logged("the primary may still take").await;
+        assert_eq!(
+            instance.service.figure("stock_database_primaries").await,
+            2.0
+        );
+    }
+}
+
+/// The primary comes back read-only, as its settings say. No instance sells until it is made writable.
+async fn bring_primary_back(pair: &Pair, instances: &mut [Instance], order: &str) {
+    pair.restart_primary().await;
+    for instance in &mut *instances {
+        instance.until_logged("only reading").await;
+        assert_eq!(instance.try_to_sell(order).await, 503);
+    }
+    pair.open_primary().await;
+    for instance in instances {
+        instance.sell(order).await;
+    }
+    assert!(pair.primary().has_order(order).await);
+}
+
+/// The replica is left writable. One more instance starts beside both hosts. Then the primary restarts.
+async fn a_forgotten_replica_is_not_used(pair: &Pair, instances: &mut [Instance]) {
+    make_replica_writable(pair, instances).await;
+    let mut undecided = Instance::start(pair, true).await;
+    undecided.until_logged("both take writes").await;
+    undecided
+        .until_logged("Stop it instead if it is a semi-synchronous")
+        .await;
+    instances[0].sell("before").await;
+    pair.replica().until_order("before").await;
+
+    pair.primary().server.kill().await.unwrap();
+    for instance in instances.iter_mut().chain([&mut undecided]) {
+        instance.until_it_doubts(REPLICATES).await;
+    }
+    assert_eq!(undecided.try_to_sell("undecided").await, 503);
+    bring_primary_back(pair, instances, "after").await;
+    assert_eq!(undecided.try_to_sell("undecided").await, 503);
+
+    pair.replica().set_read_only(true).await;
+    undecided.sell("undecided").await;
+    assert!(pair.primary().has_order("undecided").await);
+    pair.replica().until_order("undecided").await;
+}
+
+/// The replica is detached for a trial. The primary fails right after an order, which only one instance has seen.
+async fn a_detached_replica_is_not_used(pair: &Pair, instances: &mut [Instance]) {
+    pair.stop_replication().await;
+    make_replica_writable(pair, instances).await;
+    instances[0].sell("confirmed").await;
+    pair.primary().server.kill().await.unwrap();
+    for instance in &mut *instances {
+        instance.until_it_doubts(LACKS_CHANGES).await;
+    }
+    bring_primary_back(pair, instances, "later").await;
+    for instance in instances {
+        instance
+            .service
+            .client
+            .get("/v1/orders/confirmed")
+            .await
+            .ok();
+    }
+    assert!(!pair.replica().has_order("later").await);
+}
+
+/// The running primary is made read-only. Instances move when the writable replica has caught up.
+async fn the_primary_hands_over(pair: &Pair, instances: &mut [Instance]) {
+    pair.primary().set_read_only(true).await;
+    for instance in &mut *instances {
+        instance.until_logged("only reading").await;
+        assert_eq!(instance.try_to_sell("moved").await, 503);
+    }
+    pair.start_replication().await;
+    for instance in instances {
+        instance.sell("moved").await;
+        assert!(!instance.service.log().contains("gone back in time"));
+    }
+    assert!(pair.replica().has_order("moved").await && pair.replica().has_order("later").await);
+}
+
+/// The replica is promoted, and then the primary is stopped. Without the grant, the operator has to move the instance.
+async fn an_early_promotion_is_followed(pair: &Pair, instances: &mut [Instance]) {
+    pair.stop_replication().await;
+    make_replica_writable(pair, instances).await;
+    pair.primary().server.kill().await.unwrap();
+    for instance in instances {
+        if !instance.has_grant {
+            instance.until_logged(MAY_REPLICATE).await;
+            pair.replica().set_read_only(true).await;
+            let has_noticed =
+                async || instance.service.figure("stock_database_primaries").await == 0.0;
+            eventually(ELECTION, has_noticed).await;
+            pair.replica().set_read_only(false).await;
+        }
+        instance.sell("promoted").await;
+    }
+}
+
+async fn only_a_promoted_replica_is_used(product: Product, replication: Replication) {
+    let pair = Pair::start(product, replication).await;
+    let mut instances = open_shop(&pair).await;
+    a_forgotten_replica_is_not_used(&pair, &mut instances).await;
+    // A semi-synchronous primary confirms no order while its replica is detached.
+    if replication == Replication::SemiSynchronous {
+        return an_early_promotion_is_followed(&pair, &mut instances).await;
+    }
+    a_detached_replica_is_not_used(&pair, &mut instances).await;
+    the_primary_hands_over(&pair, &mut instances).await;
+}
+
+mod system {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn only_a_promoted_asynchronous_replica_of_mariadb_is_used() {
+        only_a_promoted_replica_is_used(Product::MariaDb, Replication::Asynchronous).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn only_a_promoted_semi_synchronous_replica_of_mariadb_is_used() {
+        only_a_promoted_replica_is_used(Product::MariaDb, Replication::SemiSynchronous).await;
+    }
+}
+
+mod containers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn only_a_promoted_asynchronous_replica_of_mysql_is_used() {
+        only_a_promoted_replica_is_used(Product::MySql, Replication::Asynchronous).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn only_a_promoted_semi_synchronous_replica_of_mysql_is_used() {
+        only_a_promoted_replica_is_used(Product::MySql, Replication::SemiSynchronous).await;
+    }
+}

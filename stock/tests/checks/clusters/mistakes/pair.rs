@@ -1,0 +1,185 @@
+//! A primary and its replica, whose settings make both start read-only.
+
+use testkit::documents::Document;
+use testkit::{SqlServer, eventually};
+
+use crate::support::cluster::{self, Cluster, ELECTION, Kind, finds, recipe, run};
+
+/// A user of MySQL without the optional grant.
+const PLAIN_USER: &str = "plain";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Product {
+    MariaDb,
+    MySql,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Replication {
+    Asynchronous,
+    SemiSynchronous,
+}
+
+pub(super) struct Pair {
+    pub(super) product: Product,
+    replication: Replication,
+    servers: Vec<SqlServer>,
+}
+
+/// One server of a pair.
+pub(super) struct Member<'a> {
+    pub(super) server: &'a SqlServer,
+}
+
+impl Pair {
+    pub(super) async fn start(product: Product, replication: Replication) -> Self {
+        let servers = match product {
+            Product::MariaDb => Cluster::start(Kind::Pair).await.servers,
+            Product::MySql => Vec::from(<[_; 2]>::from(tokio::join!(mysql(1), mysql(2)))),
+        };
+        let pair = Self {
+            product,
+            replication,
+            servers,
+        };
+        if product == Product::MySql {
+            pair.create_users().await;
+        }
+        pair.open_primary().await;
+        let url = pair
+            .url(false)
+            .replace(&format!("{},", pair.servers[0].addr()), "");
+        let can_log_in = async || crate::support::backends::open(&url).await.is_ok();
+        eventually(ELECTION, can_log_in).await;
+        pair
+    }
+
+    async fn create_users(&self) {
+        let deploying = Document::read("stock/docs/deploying.md");
+        let documented = &deploying.in_language("sql").next().unwrap().text;
+        let (_, user) = documented.split_once(';').unwrap();
+        for server in &self.servers {
+            run(server, "RESET BINARY LOGS AND GTIDS").await;
+        }
+        for statements in [
+            documented,
+            &recipe("-- optional"),
+            &user.replace("stock@", &format!("{PLAIN_USER}@")),
+        ] {
+            run(&self.servers[0], statements).await;
+        }
+    }
+
+    /// The URL with both hosts. On MariaDB, the documented user needs no further grant.
+    pub(super) fn url(&self, has_grant: bool) -> String {
+        let url = cluster::url(&self.servers);
+        if has_grant || self.product == Product::MariaDb {
+            return url;
+        }
+        url.replace("//stock:", &format!("//{PLAIN_USER}:"))
+    }
+
+    pub(super) fn primary(&self) -> Member<'_> {
+        let server = &self.servers[0];
+        Member { server }
+    }
+
+    pub(super) fn replica(&self) -> Member<'_> {
+        let server = &self.servers[1];
+        Member { server }
+    }
+
+    pub(super) async fn restart_primary(&self) {
+        self.servers[0].restart().await.unwrap();
+    }
+
+    /// Lets the primary take writes. A replica that has lost it connects again at once.
+    pub(super) async fn open_primary(&self) {
+        let waits = u8::from(self.replication == Replication::SemiSynchronous);
+        let side = match self.product {
+            Product::MariaDb => "master",
+            Product::MySql => "source",
+        };
+        let setting = format!("SET GLOBAL rpl_semi_sync_{side}_enabled = {waits}");
+        run(&self.servers[0], &setting).await;
+        let is_stopped = self.is_stopped().await;
+        if !is_stopped {
+            self.start_replication().await;
+        }
+        self.primary().set_read_only(false).await;
+    }
+
+    /// Whether the replica has a source, and does not apply its changes.
+    async fn is_stopped(&self) -> bool {
+        let stopped = match self.product {
+            Product::MariaDb => "SHOW STATUS WHERE Variable_name = 'Slaves_running' AND Value = 0",
+            Product::MySql => {
+                "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'OFF'"
+            }
+        };
+        finds(&self.servers[1], stopped).await
+    }
+
+    pub(super) async fn stop_replication(&self) {
+        run(&self.servers[1], "STOP REPLICA").await;
+    }
+
+    /// Connects the replica to its primary, without a break in applying changes. A container can get a new address when
+    /// it restarts.
+    pub(super) async fn start_replication(&self) {
+        let mut statements = "STOP REPLICA IO_THREAD;".to_owned();
+        if self.product == Product::MySql {
+            let url = url::Url::parse(&self.servers[0].direct_url("").await.unwrap()).unwrap();
+            let source = format!(
+                "SOURCE_HOST = '{}', SOURCE_USER = 'root'",
+                url.host_str().unwrap()
+            );
+            let is_new = !finds(&self.servers[1], "SHOW REPLICA STATUS").await;
+            let position = if is_new {
+                ", SOURCE_AUTO_POSITION = 1"
+            } else {
+                ""
+            };
+            statements = format!("{statements} CHANGE REPLICATION SOURCE TO {source}{position};");
+        }
+        run(&self.servers[1], &format!("{statements} START REPLICA")).await;
+    }
+}
+
+impl Member<'_> {
+    pub(super) async fn set_read_only(&self, is_on: bool) {
+        run(
+            self.server,
+            &format!("SET GLOBAL read_only = {}", u8::from(is_on)),
+        )
+        .await;
+    }
+
+    pub(super) async fn has_order(&self, id: &str) -> bool {
+        let entry = format!("SELECT 1 FROM stock.product_stock_logs WHERE order_id = '{id}'");
+        finds(self.server, &entry).await
+    }
+
+    pub(super) async fn until_order(&self, id: &str) {
+        eventually(ELECTION, async || self.has_order(id).await).await;
+    }
+}
+
+async fn mysql(id: u8) -> SqlServer {
+    let settings = [
+        &format!("--server-id={id}"),
+        "--log-bin=binlog",
+        "--relay-log=relay",
+        "--gtid-mode=ON",
+        "--enforce-gtid-consistency=ON",
+        "--read-only=ON",
+        "--plugin-load-add=semisync_source.so",
+        "--plugin-load-add=semisync_replica.so",
+        "--loose-rpl-semi-sync-replica-enabled=ON",
+        "--loose-rpl-semi-sync-source-timeout=4000000000",
+    ];
+    let builder = settings
+        .into_iter()
+        .fold(SqlServer::builder(), testkit::SqlBuilder::arg);
+    builder.start_container().await.unwrap()
+}

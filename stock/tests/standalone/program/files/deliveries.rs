@@ -1,0 +1,133 @@
+//! `stock import --add`, and the warnings of a count that looks like a delivery.
+
+use serde_json::json;
+
+use crate::checks::deliveries;
+use crate::support::files::{Said, Shop, levels};
+
+async fn shop() -> Shop {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,stock\nMUG,1,40\nTEE,2,10\n")
+        .await
+        .is_clean();
+    shop
+}
+
+async fn book(shop: &Shop, id: &str, file: &str, flags: &[&str]) -> Said {
+    shop.apply_with(file, &[&["--add", id], flags].concat())
+        .await
+}
+
+#[tokio::test]
+async fn a_delivery_adds_the_sum_of_each_record_once_and_creates_unknown_skus() {
+    let shop = shop().await;
+    let file = "sku,qty\nMUG,6\nCAP,5\nMUG,+6\nTEE,0\n";
+    shop.import(file, &["--add", "Lieferschein Nr. 7 für März"])
+        .await
+        .is_clean()
+        .is(0, "line 2: add 12 to `MUG` in warehouse 0, from 40 to 52")
+        .is(
+            0,
+            "line 3: create `CAP` in warehouse 0 and add 5, from 0 to 5",
+        );
+    assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
+    let rest = "1 unchanged, 1 summed with an earlier row";
+    for summary in [
+        "1 created, 1 added to, 0 already booked",
+        "0 created, 0 added to, 2 already booked",
+    ] {
+        let said = book(&shop, "Lieferschein Nr. 7 für März", file, &[]).await;
+        said.is_clean().is(0, &format!("{summary}, {rest}"));
+        assert!(!said.out.contains("--absent"), "{said:?}");
+        let expected = levels(&[("MUG", 52), ("TEE", 10), ("CAP", 5)]);
+        assert_eq!(shop.levels().await, expected);
+    }
+    let service = shop.serve().await;
+    let log = service.client.get("/v1/stocks/1/0/logs").await.ok();
+    let logged = ["action", "quantity", "reference"].map(|field| &log["items"][0][field]);
+    assert_eq!(
+        json!(logged),
+        json!(["add", 12, "Lieferschein Nr. 7 für März"])
+    );
+}
+
+#[tokio::test]
+async fn a_booked_record_rejects_another_quantity_under_any_name_but_takes_another_delivery() {
+    let shop = shop().await;
+    book(&shop, "7", "sku,qty\nMUG,12\n", &[]).await.is_clean();
+    for file in ["variant_id,qty\n1,13\n2,1\n", "sku,qty\nMUG,0\nTEE,1\n"] {
+        let said = book(&shop, "7", file, &[]).await;
+        said.complains("refused: line 2", "`7` has already added another quantity");
+        assert_eq!(said.status, Some(1));
+    }
+    book(&shop, "8", "sku,qty\nMUG,12\n", &[]).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 64), ("TEE", 11)]));
+}
+
+#[tokio::test]
+async fn an_invalid_row_keeps_all_rows_of_its_record_from_being_booked() {
+    for (row, cause) in [
+        ("MUG,,0,-3", "a negative number; expected 0 or more"),
+        ("MUG,,0,", "no quantity"),
+        (",1,0,many", "not a number"),
+        ("MUG,,,3", "no warehouse"),
+        ("large,MUG,,0,3", "expected 4 cells"),
+    ] {
+        let shop = shop().await;
+        let file = |row| format!("sku,variant_id,warehouse,qty\nMUG,,0,12\n{row}\nTEE,,0,5\n");
+        let said = book(&shop, "7", &file(row), &[]).await;
+        said.complains("invalid: line 3", cause);
+        assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
+        let said = book(&shop, "7", &file(row), &["--skip-invalid"]).await;
+        said.is(1, "0 created, 1 added to, 0 already booked, 2 invalid")
+            .complains("invalid: line 2", "the invalid line 3");
+        assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 15)]));
+        book(&shop, "7", &file("MUG,,0,3"), &[]).await.is_clean();
+        assert_eq!(shop.levels().await, levels(&[("MUG", 55), ("TEE", 15)]));
+    }
+}
+
+#[tokio::test]
+async fn a_delivery_ignores_the_columns_of_a_count_and_rejects_its_flags() {
+    let shop = shop().await;
+    let file = "sku,expected,qty,reserved\nMUG,15,12,2\nCAP,5,5,1\n";
+    for flags in [
+        &["--from-line", "2"][..],
+        &["--absent", "zero"],
+        &["--below-committed", "zero"],
+        &["--negative", "zero"],
+        &["--repeats", "agree"],
+        &["--create-only"],
+        &["--regroup"],
+        &["--column", "expected=expected"],
+        &["--column", "available=qty"],
+    ] {
+        let said = book(&shop, "7", file, flags).await;
+        let names_both = said.errors.contains(flags[0]) && said.errors.contains("--add");
+        assert!(said.status != Some(0) && names_both, "{said:?}");
+    }
+    let said = book(&shop, "", file, &[]).await;
+    said.complains("error", "1 to 64 characters");
+    book(&shop, "7", file, &[]).await.is_clean();
+    let expected = levels(&[("MUG", 52), ("TEE", 10), ("CAP", 5)]);
+    assert_eq!(shop.levels().await, expected);
+}
+
+#[tokio::test]
+async fn a_count_that_may_be_meant_as_a_delivery_names_the_flag() {
+    let shop = shop().await;
+    let said = shop.apply("sku,received\nMUG,12\n").await;
+    said.complains("stock: ", "An import sets the stock to these quantities")
+        .complains("stock: ", "--add ID");
+    for (flags, cell) in [(&[][..], "+12"), (&["--apply"], "'+12")] {
+        let said = shop.import(format!("sku,qty\nMUG,{cell}\n"), flags).await;
+        let start = format!("warning: line 2, column `qty`, value `{cell}`: this sets the count");
+        said.complains(&start, "--add ID").has_messages(1);
+    }
+    assert_eq!(shop.levels().await, levels(&[("MUG", 12), ("TEE", 10)]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delivery_during_a_sale_adds_each_unit_once_despite_kills_and_a_second_import() {
+    deliveries::killed_and_repeated_during_a_sale(&Shop::sqlite()).await;
+}

@@ -1,0 +1,96 @@
+//! Sentinels and a cluster as the only lock node, with the default restart guard.
+
+use testkit::{RedisCluster, RedisServer, SentinelGroup, SqlDatabase, eventually};
+
+use crate::support::buyers::{Buyer, Buyers, Wish};
+use crate::support::program::{Service, run};
+use crate::support::shop::{SENT, SOON};
+
+/// Two instances, and buyers who keep variant 1 busy at both.
+struct Sale {
+    instances: [Service; 2],
+    buyers: Buyers,
+    _database: SqlDatabase,
+}
+
+impl Sale {
+    async fn start(nodes: &str) -> Self {
+        let database = SqlDatabase::shared().await.unwrap();
+        let settings = [("DATABASE_URL", &*database.url()), ("REDLOCK_NODES", nodes)];
+        let instances = [
+            Service::start(&settings).await,
+            Service::start(&settings).await,
+        ];
+        instances[0].client.make(1, 1_000_000).await;
+        let mut buyers = Buyers::default();
+        for instance in &instances {
+            buyers.add(Buyer::Steady, &instance.client, |_| Wish::Single(1));
+        }
+        Self {
+            instances,
+            buyers,
+            _database: database,
+        }
+    }
+
+    /// Waits until one instance is the writer, and the other one forwards to it. Returns the writer.
+    async fn until_elected(&self) -> usize {
+        let is_writer = async |at: usize| self.instances[at].figure("stock_is_writer").await > 0.5;
+        eventually(SOON, async || is_writer(0).await != is_writer(1).await).await;
+        let writer = usize::from(is_writer(1).await);
+        let sent = async || self.instances[1 - writer].figure(SENT).await;
+        let before = sent().await;
+        eventually(SOON, async || sent().await > before).await;
+        writer
+    }
+
+    async fn assert_each_order_was_sold(self) {
+        let tally = self.buyers.end().await;
+        assert!(tally.failures.is_empty(), "{:?}", tally.failures);
+        let list = self.instances[0].client.get("/v1/stocks").await.ok();
+        assert_eq!(list["items"][0]["locked_stock"], tally.successes.len());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sale_goes_on_through_a_failover_of_sentinels_and_a_writer_is_elected_again() {
+    let group = SentinelGroup::start(1).await.unwrap();
+    let sale = Sale::start(&group.url()).await;
+    sale.until_elected().await;
+    let new = group.fail_over().await;
+    group.servers[1 - new].kill().await.unwrap();
+    // The replica lacks the writer's lease if it was cut off. So an instance must win it on the new primary.
+    let leases = async || group.servers[new].keys("lock:product_stock:writer:*").await;
+    group.servers[new].command(&["FLUSHALL"]).await.unwrap();
+    eventually(SOON, async || !leases().await.is_empty()).await;
+    sale.until_elected().await;
+    sale.assert_each_order_was_sold().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_elects_a_writer_and_needs_the_guard_off_only_beside_other_nodes() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let sale = Sale::start(&cluster.url()).await;
+    sale.until_elected().await;
+    sale.assert_each_order_was_sold().await;
+
+    let plain = RedisServer::start().await.unwrap();
+    let nodes = format!("{},{}", cluster.url(), plain.url());
+    let settings = [
+        ("REDLOCK_NODES", &*nodes),
+        ("DATABASE_URL", "sqlite:/nowhere/stock.db"),
+    ];
+    let output = run(&["serve", "--bind", "127.0.0.1:0"], &settings).await;
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(said.contains("set REDLOCK_RESTART_GUARD=off"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_single_shard_as_the_lock_node_gets_the_url_of_its_cluster_in_the_log() {
+    let cluster = RedisCluster::start().await.unwrap();
+    for shard in cluster.shards() {
+        let service = Service::start(&[("REDLOCK_NODES", &shard.url())]).await;
+        let advice = format!("write redis+cluster://{}", shard.addr());
+        eventually(SOON, async || service.log().contains(&advice)).await;
+    }
+}

@@ -1,0 +1,245 @@
+//! The requests of the recipes, when they come again or late.
+
+use serde_json::{Value, json};
+use testkit::Port;
+use testkit::documents::Document;
+
+use super::documents::shell_with_stock;
+use crate::support::files::Shop;
+use crate::support::program::Service;
+use crate::support::service::Answer;
+
+/// The requests that a payment provider's notices cause. The shop cannot know whether they are up to date.
+const NOTICES: [&str; 3] = ["/extend", "/reserve", "/unlock"];
+
+/// A `POST` of the page.
+#[derive(Debug, Clone)]
+struct Event {
+    path: String,
+    body: Value,
+}
+
+/// The events of the page, in its order.
+struct Recipes(Vec<Event>);
+
+impl Recipes {
+    /// Runs the page, which must print what it shows, and records its requests.
+    fn run() -> Self {
+        let (port, record) = (
+            Port::draw().unwrap(),
+            tempfile::NamedTempFile::new().unwrap(),
+        );
+        let recording = format!(
+            r#"{}
+            curl() {{
+              [ "${{*: -2:1}}" != -d ] || printf '%s\0' "${{*: -5:1}}" "${{*: -1}}" >>'{}'
+              command curl --disable --noproxy '*' "$@"
+            }}"#,
+            shell_with_stock(&port),
+            record.path().display()
+        );
+        let here = format!(":{}", port.number());
+        Document::read("stock/docs/recipes.md").run(&recording, &[(":8080", &here)]);
+        let record = std::fs::read_to_string(record).unwrap();
+        let words = Vec::from_iter(record.split_terminator('\0'));
+        let event = |pair: &[&str]| Event {
+            path: pair[0].split_once(&here).unwrap().1.to_owned(),
+            body: serde_json::from_str(pair[1]).unwrap(),
+        };
+        let events = Vec::from_iter(words.chunks(2).map(event));
+        assert!(events.len() > 30, "{events:?}");
+        Self(events)
+    }
+
+    fn position(&self, id: &str) -> usize {
+        let found = self.0.iter().position(|it| it.body["request_id"] == id);
+        found.unwrap_or_else(|| panic!("the recipes have no request {id}"))
+    }
+
+    /// The event with this id, after these replacements in its body.
+    fn event(&self, id: &str, changes: &[(&str, &str)]) -> Event {
+        let Event { path, body } = self.0[self.position(id)].clone();
+        let replace = |body: String, (old, new): &(&str, &str)| {
+            assert!(body.contains(old), "{body} lacks {old}");
+            body.replace(old, new)
+        };
+        let body = changes.iter().fold(body.to_string(), replace);
+        let body = serde_json::from_str(&body).unwrap();
+        Event { path, body }
+    }
+
+    /// A shop that has got all events before the one with this id.
+    async fn until(&self, id: &str) -> Site {
+        Site::after(&self.0[..self.position(id)]).await
+    }
+}
+
+/// A service that has begun with the sample.
+struct Site {
+    shop: Shop,
+    service: Service,
+}
+
+impl Site {
+    async fn after(events: &[Event]) -> Self {
+        let shop = Shop::sqlite();
+        shop.apply(include_str!("../../sample.csv"))
+            .await
+            .is_clean();
+        let service = shop.serve().await;
+        let site = Self { shop, service };
+        for event in events {
+            site.send(event).await;
+        }
+        site
+    }
+
+    async fn send(&self, event: &Event) -> Answer {
+        let answer = self.post(&event.path, event.body.clone()).await;
+        assert!([200, 404, 409].contains(&answer.status), "{answer:?}");
+        answer
+    }
+
+    async fn post(&self, path: &str, body: Value) -> Answer {
+        let request = self.service.client.ask(reqwest::Method::POST, path);
+        Answer::of(request.json(&body).send().await.unwrap()).await
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        self.service.client.get(path).await.body
+    }
+
+    /// The sum of these levels over the records that a query finds.
+    async fn sum(&self, query: &str, levels: &[&str]) -> u64 {
+        let records = self.get(&format!("/v1/stocks?{query}")).await;
+        let records = records["items"].as_array().unwrap().iter();
+        let units =
+            records.flat_map(|record| levels.iter().map(|level| record[level].as_u64().unwrap()));
+        units.sum()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_changes_nothing_when_it_comes_again_after_any_later_one() {
+    let Recipes(events) = Recipes::run();
+    let site = Site::after(&[]).await;
+    for (place, event) in events.iter().enumerate() {
+        site.send(event).await;
+        let records = site.get("/v1/stocks").await;
+        for earlier in &events[..=place] {
+            site.send(earlier).await;
+            let now = site.get("/v1/stocks").await;
+            assert_eq!(now, records, "{earlier:?} after {event:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_event_is_applied_at_most_once_and_a_late_notice_takes_no_units_from_orders() {
+    let Recipes(events) = Recipes::run();
+    for late in 0..events.len() {
+        let mut others = events.clone();
+        let late = others.remove(late);
+        let site = Site::after(&others).await;
+        let ordered = async || site.sum("", &["locked_stock", "reserved_stock"]).await;
+        let before = ordered().await;
+        site.send(&late).await;
+        if NOTICES.iter().any(|end| late.path.ends_with(end)) {
+            assert!(ordered().await >= before, "{late:?}");
+        }
+        let records = site.get("/v1/stocks").await;
+        site.send(&late).await;
+        assert_eq!(site.get("/v1/stocks").await, records, "{late:?}");
+        let checked = site.shop.run(&["check"]).await;
+        assert_eq!(checked.status, Some(0), "{late:?}: {checked:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cart_after_a_failed_payment_is_paid_unless_the_notice_unlocks_it() {
+    let recipes = Recipes::run();
+    for (unlocks, status) in [(false, 200), (true, 409)] {
+        let site = recipes.until("51-cart-1").await;
+        let cart = recipes.event("50-cart-1", &[("cart-1", "cart-3")]);
+        site.send(&cart).await.ok();
+        if unlocks {
+            let unlock = json!({"request_id": "50-cart-4"});
+            site.post("/v1/orders/50/unlock", unlock).await.ok();
+        }
+        let payment = json!({"request_id": "50-paid", "lines": cart.body["lines"]});
+        let paid = site.post("/v1/orders/50/reserve", payment).await;
+        assert_eq!(paid.status, status, "{paid:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_notice_of_a_payment_does_not_show_that_its_order_was_called_off() {
+    let recipes = Recipes::run();
+    let site = recipes.until("54-change-1").await;
+    let cancel = json!({"request_id": "54-cancel"});
+    site.post("/v1/orders/54/cancel", cancel).await.ok();
+    site.send(&recipes.event("54-paid", &[])).await.replayed();
+    assert_eq!(site.sum("sku=MUG", &["reserved_stock"]).await, 0);
+    let table = Document::read("stock/docs/orders.md").text;
+    assert!(table.contains("ships the order once, unless it was called off"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_voided_parcel_of_a_cancelled_order_goes_on_sale_once() {
+    let recipes = Recipes::run();
+    let site = recipes.until("55-void-1").await;
+    let cancel = json!({"request_id": "55-cancel"});
+    site.post("/v1/orders/55/cancel", cancel).await.ok();
+    let void = json!({"request_id": "55-void-1", "lines": [{"sku": "POSTER", "quantity": 1}]});
+    site.post("/v1/orders/55/return", void).await.ok();
+    let basket = site.send(&recipes.event("55-void-1", &[])).await;
+    basket.is_problem(409, "request_conflict");
+    for level in ["stock", "available_stock"] {
+        assert_eq!(site.sum("sku=POSTER", &[level]).await, 1, "{level}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backorders_end_with_an_empty_warehouse_and_begin_again_with_the_next_purchase() {
+    let recipes = Recipes::run();
+    let site = Site::after(&recipes.0).await;
+    let on_order = async || site.sum("sku=POSTER&warehouse_id=99", &["stock"]).await;
+    assert_eq!(on_order().await, 0);
+    let creation = &recipes.0[recipes.position("purchase-1") - 1];
+    site.send(creation).await.ok();
+    let purchase = recipes.event("purchase-1", &[("purchase-1", "purchase-2")]);
+    site.send(&purchase).await.ok();
+    assert_eq!(on_order().await, 20);
+
+    let second_return = recipes.event("56-return-1", &[("return-1", "return-2")]);
+    site.send(&second_return).await.ok();
+    assert_eq!(site.sum("sku=TEE-M&warehouse_id=1", &["stock"]).await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_guests_unit_in_another_warehouse_is_merged_into_the_customers_cart() {
+    let recipes = Recipes::run();
+    let site = Site::after(&[]).await;
+    let record = json!({"records": [{"sku": "POSTER", "warehouse_id": 3, "stock": 1}]});
+    site.post("/v1/stocks", record).await.ok();
+    let elsewhere = (r#""quantity":1"#, r#""quantity":1,"warehouse_ids":[3,0]"#);
+    site.send(&recipes.event("52-cart-1", &[elsewhere]))
+        .await
+        .ok();
+    let guest = site.get("/v1/orders/52").await;
+    let warehouse = format!(r#""warehouse_id":{}"#, guest["lines"][0]["warehouse_id"]);
+    for id in ["52-merge", "53-cart-2"] {
+        let event = recipes.event(id, &[(r#""warehouse_id":0"#, &warehouse)]);
+        site.send(&event).await.ok();
+    }
+    assert_eq!(
+        site.sum("sku=POSTER&warehouse_id=3", &["locked_stock"])
+            .await,
+        1
+    );
+    assert_eq!(
+        site.sum("sku=POSTER&warehouse_id=0", &["locked_stock"])
+            .await,
+        0
+    );
+}

@@ -111,7 +111,7 @@ impl<'a> Cells<'a> {
     /// The variants that a row without a readable name may be meant for. If its cells are in wrong columns, or contain
     /// further rows, any part of it may be a name.
     fn guessed_names(&self) -> Vec<Name> {
-        if self.unnumbered_warehouse().is_some() || !self.may_name_a_record() {
+        if !self.may_name_a_record() {
             return Vec::new();
         }
         let mut texts =

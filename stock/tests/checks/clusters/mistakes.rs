@@ -50,6 +50,11 @@ impl Instance {
         self.until_logged(reason).await;
     }
 
+    async fn until_primaries(&self, count: u8) {
+        let gauge = async || self.service.figure("stock_database_primaries").await;
+        eventually(ELECTION, async || gauge().await == f64::from(count)).await;
+    }
+
     async fn try_to_sell(&self, order: &str) -> u16 {
         let body = json!({"request_id": order, "order_id": order, "quantity": 1});
         self.service.client.change(1, "lock", body).await.status
@@ -71,13 +76,14 @@ async fn open_shop(pair: &Pair) -> Vec<Instance> {
 }
 
 async fn make_replica_writable(pair: &Pair, instances: &mut [Instance]) {
+    for instance in &mut *instances {
+        instance.until_primaries(1).await;
+        instance.read = instance.service.log().len();
+    }
     pair.replica().set_read_only(false).await;
     for instance in instances {
         instance.until_logged("the primary may still take").await;
-        assert_eq!(
-            instance.service.figure("stock_database_primaries").await,
-            2.0
-        );
+        instance.until_primaries(2).await;
     }
 }
 
@@ -165,9 +171,7 @@ async fn an_early_promotion_is_followed(pair: &Pair, instances: &mut [Instance])
         if !instance.has_grant {
             instance.until_logged(MAY_REPLICATE).await;
             pair.replica().set_read_only(true).await;
-            let has_noticed =
-                async || instance.service.figure("stock_database_primaries").await == 0.0;
-            eventually(ELECTION, has_noticed).await;
+            instance.until_primaries(0).await;
             pair.replica().set_read_only(false).await;
         }
         instance.sell("promoted").await;

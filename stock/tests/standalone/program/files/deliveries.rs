@@ -70,7 +70,7 @@ async fn an_invalid_row_keeps_all_rows_of_its_record_from_being_booked() {
         ("MUG,,0,-3", "a negative number; expected 0 or more"),
         ("MUG,,0,", "no quantity"),
         (",1,0,many", "not a number"),
-        ("MUG,,,3", "no warehouse"),
+        ("MUG,,O,3", "the warehouse has no number"),
         ("large,MUG,,0,3", "expected 4 cells"),
     ] {
         let shop = shop().await;

@@ -194,17 +194,18 @@ impl Chooser {
     /// Whether the last writer can go on beside its rivals after an outage. It cannot if other instances may have moved to
     /// one of them, or if one of them has got changes that the writer lacks.
     fn may_return(&self, writer: usize) -> bool {
+        let this = &self.hosts[writer];
         let is_no_successor = |host: &Host| {
-            let looks_promoted = host.was_replica
-                && host.replication == Replication::Stopped
-                && !host.is_incomplete();
+            let looks_promoted = host.replication == Replication::Stopped && !host.is_incomplete();
             host.rivals.contains(&writer) && !looks_promoted
         };
         let others = self.candidates().map(|(host, _)| &self.hosts[host]);
-        let others = Vec::from_iter(others.filter(|host| !host.is_one_with(&self.hosts[writer])));
-        !others.is_empty()
+        let others = Vec::from_iter(others.filter(|host| !host.is_one_with(this)));
+        // A writer that replicates gets the changes of a rival, so its log cannot show that others sell there.
+        this.replication != Replication::Running
+            && this.is_complete()
+            && !others.is_empty()
             && others.into_iter().all(is_no_successor)
-            && !self.hosts[writer].is_incomplete()
     }
 
     /// Why this host must not be used, although it takes writes.
@@ -234,10 +235,7 @@ impl Chooser {
             Writing::SteppedDown => None,
             // The other host may have been stopped as the outdated one, but it may also be the primary in a restart.
             Writing::Interrupted if host.follows(other) => Some(Doubt::Replicates),
-            Writing::Interrupted => {
-                let is_behind = host.is_incomplete() && !other.is_incomplete();
-                is_behind.then_some(Doubt::MayLackChanges)
-            }
+            Writing::Interrupted => self.doubt_of_log(host),
         }
     }
 
@@ -249,8 +247,12 @@ impl Chooser {
         match (ended, host.replication) {
             (Writing::Interrupted, Replication::Running) => Some(Doubt::Replicates),
             (Writing::Interrupted, Replication::Unknown) => Some(Doubt::MayReplicate),
-            _ => (!host.has_all(&self.seen())).then_some(Doubt::MayLackChanges),
+            _ => self.doubt_of_log(host),
         }
+    }
+
+    fn doubt_of_log(&self, host: &Host) -> Option<Doubt> {
+        (!host.has_all(&self.seen())).then_some(Doubt::MayLackChanges)
     }
 
     /// The latest changes that this instance has seen. A host that has these has the earlier ones too.

@@ -122,11 +122,17 @@ impl Host {
 
     /// Whether it has all these entries, by its latest response.
     pub(super) fn has_all(&self, entries: &[EntryId]) -> bool {
-        let found = |log: &Log| entries.iter().all(|entry| log.found.contains(entry));
-        self.log().is_some_and(found)
+        let found = self.log().map_or(&[][..], |log| &log.found);
+        entries.iter().all(|entry| found.contains(entry))
     }
 
-    /// Whether it lacked an entry that its latest successful check looked for.
+    /// Whether its latest response has shown all entries that the check looked for. A host whose log could not be read is
+    /// neither complete nor incomplete.
+    pub(super) fn is_complete(&self) -> bool {
+        self.log().is_some_and(|log| !log.is_incomplete)
+    }
+
+    /// Whether it lacked an entry that the check of its latest response looked for.
     pub(super) fn is_incomplete(&self) -> bool {
         self.log().is_some_and(|log| log.is_incomplete)
     }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use metrics::gauge;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+use tokio::time::timeout;
 
 use super::host::Check;
 use super::report::Report;
@@ -13,7 +14,7 @@ use crate::store::db::commits::EntryId;
 use crate::store::db::mysql::backoff::{Backoff, is_rejection};
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect;
-use crate::store::db::mysql::status::{Role, Status};
+use crate::store::db::mysql::status::Role;
 use crate::store::db::timeout::within;
 use crate::store::db::url::address;
 
@@ -92,8 +93,21 @@ impl Monitor {
             check_server(&mut connection).await?;
             connection
         };
-        let status = within(CHECK_TIMEOUT, Status::of(&mut connection)).await?;
-        let report = within(CHECK_TIMEOUT, Report::of(&mut connection, status, wanted)).await?;
+        let mut report = within(CHECK_TIMEOUT, Report::of(&mut connection)).await?;
+        let read = timeout(CHECK_TIMEOUT, report.read_log(&mut connection, wanted));
+        let Ok(read) = read.await else {
+            // The host has either just frozen, or only its log is slow, as on a group's new primary. Ask again to tell which.
+            return self.report_without_log().await;
+        };
+        read?;
+        self.connection = Some(connection);
+        Ok(report)
+    }
+
+    async fn report_without_log(&mut self) -> Result<Report, StoreError> {
+        let connected = within(CHECK_TIMEOUT, async { Ok(connect(&self.options).await) });
+        let mut connection = connected.await??;
+        let report = within(CHECK_TIMEOUT, Report::of(&mut connection)).await?;
         self.connection = Some(connection);
         Ok(report)
     }

@@ -29,7 +29,7 @@ const RECORDS: &str = concat!(select_within!(short), "id FROM product_stocks");
 pub(super) struct Report {
     pub(super) status: Status,
     pub(super) replication: Replication,
-    /// `None` if the log cannot be read now, and on Galera.
+    /// `None` if the log was not read, or cannot be read now.
     pub(super) log: Option<Log>,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Report {
 pub(super) enum Replication {
     Running,
     Stopped,
-    /// The user may not see it, or the host takes no writes.
+    /// The user may not see it, or the host takes no writes, or is a Galera node.
     #[default]
     Unknown,
 }
@@ -54,29 +54,34 @@ pub(super) struct Log {
 }
 
 impl Report {
-    /// Completes the report of a host that has just returned this status.
+    /// Reads all but the log.
+    pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+        let status = Status::of(connection).await?;
+        let replication = if status.role == Role::Writer && !status.is_galera {
+            unless_rejected(replication(connection, &status).await)?
+        } else {
+            None
+        };
+        Ok(Self {
+            status,
+            replication: replication.unwrap_or_default(),
+            log: None,
+        })
+    }
+
+    /// Reads the newest log entry, and looks for the `wanted` ones.
     ///
     /// NOTE: the log must be read after the status. Then the newest entry of a read-only primary is its last one.
-    pub(super) async fn of(
+    pub(super) async fn read_log(
+        &mut self,
         connection: &mut MySqlConnection,
-        status: Status,
         wanted: &[EntryId],
-    ) -> Result<Self, sqlx::Error> {
-        let mut report = Self {
-            status,
-            replication: Replication::Unknown,
-            log: None,
-        };
-        // A `SELECT` on Galera would wait for the other nodes. Its nodes all have the same changes.
-        if report.status.is_galera {
-            return Ok(report);
+    ) -> Result<(), sqlx::Error> {
+        // A `SELECT` on Galera waits for the other nodes, which all have the same changes anyway.
+        if !self.status.is_galera || !wanted.is_empty() {
+            self.log = unless_rejected(Log::of(connection, wanted).await)?;
         }
-        if report.status.role == Role::Writer {
-            let replication = unless_rejected(replication(connection, &report.status).await)?;
-            report.replication = replication.unwrap_or(Replication::Unknown);
-        }
-        report.log = unless_rejected(Log::of(connection, wanted).await)?;
-        Ok(report)
+        Ok(())
     }
 }
 

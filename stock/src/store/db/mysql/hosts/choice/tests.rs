@@ -2,14 +2,16 @@
 //!
 //! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `x` has been silent for the grace.
 //! `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is joining, and `H` a node of another cluster.
-//! `F` takes writes and replicates, and `U` takes writes and does not show whether it replicates. All logs are empty.
+//! `F` takes writes and replicates, and `U` takes writes and does not show whether it replicates.
+//! Their logs are empty. `A` and `B` are like `W`, and have one entry each. The log of `?` cannot be read.
 
 use super::*;
+use crate::domain::request::RequestId;
 use crate::store::db::mysql::hosts::report::{Log, Report};
 
-fn check(host: usize, letter: char) -> Check {
+fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
     let (role, name) = match letter {
-        'W' | 'F' | 'U' => (Role::Writer, host.to_string()),
+        'W' | 'F' | 'U' | 'A' | 'B' | '?' => (Role::Writer, host.to_string()),
         'r' => (Role::ReadOnly, host.to_string()),
         'G' | 'H' => (Role::Writer, letter.to_string()),
         'd' => (Role::Writer, "G".to_owned()),
@@ -18,6 +20,20 @@ fn check(host: usize, letter: char) -> Check {
         _ => return Check::Failed,
     };
     let is_galera = "GHdj".contains(letter);
+    let newest = "AB".contains(letter).then(|| EntryId {
+        stock_id: 1,
+        version: 0,
+        request_id: RequestId::stored(letter.to_string()),
+    });
+    let log = Log {
+        is_incomplete: wanted.iter().any(|entry| Some(entry) != newest.as_ref()),
+        found: newest
+            .iter()
+            .filter(|it| wanted.contains(it))
+            .cloned()
+            .collect(),
+        newest,
+    };
     Check::Responded(Report {
         status: Status {
             role,
@@ -27,21 +43,21 @@ fn check(host: usize, letter: char) -> Check {
             is_donor: letter == 'd',
         },
         replication: match letter {
-            'W' => Replication::Stopped,
+            'W' | 'A' | 'B' | '?' => Replication::Stopped,
             'F' => Replication::Running,
             _ => Replication::Unknown,
         },
-        log: (!is_galera).then(Log::default),
+        log: (!is_galera && letter != '?').then_some(log),
     })
 }
 
 #[track_caller]
 fn assert_history(steps: &[(&'static str, &str)]) {
-    let checks = |hosts: &'static str| hosts.char_indices().map(|(host, it)| check(host, it));
-    let mut chooser = Chooser::new(checks(steps[0].0));
+    let first = steps[0].0.char_indices();
+    let mut chooser = Chooser::new(first.map(|(host, letter)| check(host, letter, &[])));
     for (hosts, expected) in steps {
-        for (host, check) in checks(hosts).enumerate() {
-            chooser.note(host, check);
+        for (host, letter) in hosts.char_indices() {
+            chooser.note(host, check(host, letter, &chooser.wanted()));
         }
         let choice = match chooser.choice() {
             Some(Choice::Writer { host, .. }) => format!("write {host}"),
@@ -151,6 +167,42 @@ fn of_two_writable_hosts_the_one_that_replicates_is_not_chosen_in_an_outage_of_t
 }
 
 #[test]
+fn of_two_writable_hosts_one_that_may_lack_a_change_is_chosen_only_by_the_operator() {
+    let tie = "neither [0, 1]";
+    for outage in ["xW", "xB", "x?"] {
+        assert_history(&[("AW", tie), (outage, tie)]);
+    }
+    assert_history(&[("AA", tie), ("xA", "write 1")]);
+    assert_history(&[("AB", tie), ("rB", "write 1")]);
+}
+
+#[test]
+fn the_primary_goes_on_after_an_outage_unless_other_instances_may_have_moved() {
+    let tie = "neither [0, 1]";
+    let detached = [("Ar", "write 0"), ("AW", "write 0"), ("AW", "write 0")];
+    for rest in [
+        &[("xW", "write 0"), ("AW", "write 0")][..],
+        // Another instance has sold on the replica.
+        &[("xB", "write 0"), ("AB", tie)],
+        // The primary cannot show yet that it has all changes.
+        &[("xW", "write 0"), ("?W", tie), ("AW", "write 0")],
+    ] {
+        assert_history(&[&detached, rest].concat());
+    }
+    // This instance has missed the promotion, which another one may have followed.
+    let missed = [
+        ("Wr", "write 0"),
+        ("W-", "write 0"),
+        ("WW", "write 0"),
+        ("WW", "write 0"),
+    ];
+    assert_history(&[&missed[..], &[("xW", "write 0"), ("WW", tie)]].concat());
+    // In a ring, an instance that has started beside both hosts takes the one that remains.
+    let ring = [("Fr", "write 0"), ("FF", "write 0"), ("FF", "write 0")];
+    assert_history(&[&ring[..], &[("xF", "write 0"), ("FF", tie)]].concat());
+}
+
+#[test]
 fn a_ring_of_two_fails_over_although_both_hosts_replicate() {
     assert_history(&[("Fr", "write 0"), ("-r", "write 0"), ("-F", "write 1")]);
     assert_history(&[("F-", "write 0"), ("-F", "write 1")]);
@@ -211,7 +263,8 @@ fn a_former_primary_is_used_only_after_it_was_a_replica() {
         ("-W", "write 1"),
         ("WW", "write 1"),
         ("W-", "write 1"),
-        ("WW", "write 1"),
+        ("WW", "neither [0, 1]"),
+        ("xW", "write 1"),
     ]);
 }
 

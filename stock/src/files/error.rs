@@ -32,6 +32,9 @@ pub(crate) enum FileError {
     NoProducts { line: u64 },
     #[error("--column {0}= is for a count; with --add, use --column quantity=HEADER alone")]
     ColumnOfCount(&'static str),
+    /// A second import could not move the units of a delivery to the right warehouse.
+    #[error("{0}")]
+    UnreadPlaces(String),
     #[error("line {line}: {cause}")]
     Header { line: u64, cause: String },
 }

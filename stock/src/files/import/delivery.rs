@@ -46,7 +46,9 @@ impl Booked {
         };
         match record.and_then(|record| self.0.get(&record.key)) {
             Some(booked) if *booked == units => return Outcome::Booked,
-            Some(_) => return Outcome::Refused(other_quantity(&row, delivery, columns)),
+            Some(booked) => {
+                return Outcome::Refused(other_quantity(&row, Some(*booked), delivery, columns));
+            }
             None if units.get() == 0 && record.is_some() => return Outcome::Unchanged,
             None => {}
         }
@@ -70,12 +72,19 @@ impl Booked {
     }
 }
 
-/// The rejection of a row whose record has got other units from this delivery.
-pub(super) fn other_quantity(row: &Row, delivery: &Reference, columns: &Columns) -> Problem {
+/// The rejection of a row whose record has got other units from this delivery. `booked` is their number, if it is known.
+pub(super) fn other_quantity(
+    row: &Row,
+    booked: Option<Quantity>,
+    delivery: &Reference,
+    columns: &Columns,
+) -> Problem {
+    let booked = booked.map(|units| format!(", {},", units.get()));
     let cause = format!(
-        "the delivery {} has already added another quantity to {}. Give further units an id of \
+        "the delivery {} has already added another quantity{} to {}. Give further units an id of \
          their own, and write off units that did not arrive",
         shown(delivery.as_str()),
+        booked.unwrap_or_default(),
         row.name
     );
     row.problem(columns, Role::Quantity, cause)

@@ -256,3 +256,40 @@ pub(super) fn contradiction(row: &Row, other: u64, role: Role, columns: &Columns
     };
     row.problem(columns, role, format!("line {other} {what}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::note::Reference;
+    use crate::domain::operation::Id;
+    use crate::files::read::options::Options;
+    use crate::files::read::reader::Rows;
+    use crate::files::read::source::Source;
+
+    #[test]
+    fn the_rows_of_a_sku_have_one_sum_if_another_import_creates_it_between_them() {
+        let source = Source::copy_of("sku,qty\nMUG,5\nMUG,7\n".as_bytes(), None).unwrap();
+        let mut options = Options::default();
+        options.add = Reference::new("7").ok();
+        let file = StockFile::new(source, &options).unwrap();
+        let (mut rows, mut repeats) = (Rows::new(&file).unwrap(), Repeats::default());
+        for variant_id in [None, Id::new(1).ok()] {
+            let entry = rows.next_entry().unwrap().unwrap();
+            let row = entry.content.unwrap().unwrap();
+            let found = Found {
+                new_sku: row.name.sku.clone().filter(|_| variant_id.is_none()),
+                row,
+                variant_id,
+                record: None,
+                other_product: None,
+            };
+            repeats.add(&found, entry.text, &file);
+        }
+        let total = Verdict::Total(Units {
+            quantity: Some(12),
+            expected: None,
+        });
+        let expected = HashMap::from([(2, total), (3, Verdict::Repeat)]);
+        assert_eq!(repeats.into_verdicts(file.columns()), expected);
+    }
+}

@@ -52,7 +52,10 @@ impl StockFile {
             unread_places: None,
         };
         file.measure()?;
-        Ok(file)
+        match file.unread_places.take_if(|_| options.add.is_some()) {
+            Some(cause) => Err(FileError::UnreadPlaces(cause)),
+            None => Ok(file),
+        }
     }
 
     pub(crate) fn source(&self) -> &Source {

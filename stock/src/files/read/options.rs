@@ -68,10 +68,11 @@ impl Options {
     }
 }
 
+/// Spaces around an id are dropped, because they would make it another delivery.
 fn delivery(id: &str) -> Result<Reference, String> {
     let expected =
         |_| format!("expected 1 to {MAX_REFERENCE} characters without control characters");
-    Reference::new(id).map_err(expected)
+    Reference::new(id.trim()).map_err(expected)
 }
 
 /// What a quote at the start of a cell means.

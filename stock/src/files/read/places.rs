@@ -46,7 +46,7 @@ fn warning(columns: &Columns, position: usize, places: [&str; 2]) -> String {
     let [first, second] = places.map(shown);
     let flag = columns.flag(Role::Warehouse, position);
     format!(
-        "the column {} has several places, such as {first} and {second}, but all rows go to one \
+        "the column {} has several places, such as {first} and {second}, but is not read as the \
          warehouse. Read it with {}, or ignore it with --column warehouse=",
         shown(&columns.headers()[position]),
         flag.as_deref().unwrap_or("--column warehouse=HEADER")

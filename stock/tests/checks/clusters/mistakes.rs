@@ -6,7 +6,7 @@ use serde_json::json;
 use testkit::eventually;
 
 use self::pair::{Pair, Product, Replication};
-use crate::support::cluster::ELECTION;
+use crate::support::cluster::{ELECTION, run};
 use crate::support::program::Service;
 
 const REPLICATES: &str = "it still replicates";
@@ -147,8 +147,12 @@ async fn a_detached_replica_is_not_used(pair: &Pair, instances: &mut [Instance])
     assert!(!pair.replica().has_order("later").await);
 }
 
-/// The running primary is made read-only. Instances move when the writable replica has caught up.
+/// The running primary is made read-only. Instances move when the writable replica has caught up, although most of
+/// their changes are pruned by then.
 async fn the_primary_hands_over(pair: &Pair, instances: &mut [Instance]) {
+    let prune = "USE stock; UPDATE product_stocks SET pruned_version = version - 1;
+        DELETE FROM product_stock_logs WHERE version <= (SELECT pruned_version FROM product_stocks)";
+    run(pair.primary().server, prune).await;
     pair.primary().set_read_only(true).await;
     for instance in &mut *instances {
         instance.until_logged("only reading").await;

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use serde_json::json;
-use testkit::{SqlServer, eventually};
+use testkit::{Delivery, Proxy, SqlServer, eventually};
 
 use crate::support::backends::migrated;
 use crate::support::program::Service;
@@ -184,6 +184,23 @@ async fn each_host_of_a_list_has_a_gauge() {
     first.kill().await.unwrap();
     until_gauge(&service, &up(&first), 0).await;
     until_gauge(&service, &up(&second), 1).await;
+}
+
+/// A group's new primary holds each read of a table until it has applied its backlog.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_is_up_although_the_check_cannot_read_its_log() {
+    let server = server().await;
+    let swallow = |_, bytes: &mut Vec<u8>| {
+        let query = b"request_id FROM product_stock_logs ORDER BY id DESC";
+        if bytes.windows(query.len()).any(|found| found == query) {
+            bytes.clear();
+        }
+        Delivery::Whole
+    };
+    let proxy = Proxy::with_hook(server.addr(), swallow).await;
+    let url = format!("mysql://clerk@{0},{0}/test", proxy.addr());
+    let service = Service::start(&[("DATABASE_URL", &url)]).await;
+    service.client.make(1, 1).await;
 }
 
 /// The address is 127.0.0.1 in the notation of IPv6, because containers often lack `::1`.

@@ -43,7 +43,7 @@ pub(super) async fn add_all(
                 }
                 Err(error) if error.code() == Code::RequestConflict => {
                     if let Some(Plan { row, .. }) = outcome.plan() {
-                        *outcome = Outcome::Refused(other_quantity(row, delivery, columns));
+                        *outcome = Outcome::Refused(other_quantity(row, None, delivery, columns));
                     }
                 }
                 Err(error) if error.key().is_some() => reject(outcome, columns, &error),

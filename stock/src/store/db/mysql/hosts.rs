@@ -83,7 +83,7 @@ impl Hosts {
             self.chooser.note_commits(commits.take_recent());
             self.chooser.note(monitor.host, check);
             self.report(&known);
-            self.move_from(before);
+            self.move_from(before.as_ref());
             checks.push(monitor.check_later(self.chooser.wanted()));
         }
     }
@@ -102,16 +102,18 @@ impl Hosts {
             tracing::warn!(
                 host = address(&self.pools.hosts[host]),
                 reason = %doubt,
-                "a second host takes writes, and is not used. If it is a replica or outdated, {DEMOTE}. If it is the \
-                 new primary, stop the old one, and then make the new one read-only for two seconds"
+                "a second host takes writes, and is not used. If it is a replica or outdated, {DEMOTE}. \
+                 If the primary is down, start it again. To use this host instead, and lose the changes \
+                 that it lacks, stop the primary and the replication, and make this host read-only \
+                 for two seconds"
             );
         }
     }
 
     /// Moves the connections if the choice has changed.
-    fn move_from(&mut self, before: Option<Choice>) {
+    fn move_from(&mut self, before: Option<&Choice>) {
         let choice = self.chooser.choice();
-        let Some(choice) = choice.filter(|choice| Some(*choice) != before.as_ref()) else {
+        let Some(choice) = choice.filter(|choice| Some(*choice) != before) else {
             return;
         };
         let Ok(former) = self.chosen.send_replace(self.pools.open(choice)) else {
@@ -120,7 +122,7 @@ impl Hosts {
         // New connections now use the new choice of host. Let open transactions on the old connections finish if their
         // host is still the writer, or is a Galera node that is still in sync with its cluster. Otherwise abort them.
         let is_healthy = matches!(
-            (&before, choice),
+            (before, choice),
             (Some(Choice::Writer { host, .. }), Choice::Writer { host: next, .. })
                 if host == next || self.chooser.is_synced_writer(*host)
         );

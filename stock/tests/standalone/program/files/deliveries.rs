@@ -56,8 +56,11 @@ async fn a_booked_record_rejects_another_quantity_under_any_name_but_takes_anoth
     let shop = shop().await;
     book(&shop, "7", "sku,qty\nMUG,12\n", &[]).await.is_clean();
     for file in ["variant_id,qty\n1,13\n2,1\n", "sku,qty\nMUG,0\nTEE,1\n"] {
-        let said = book(&shop, "7", file, &[]).await;
-        said.complains("refused: line 2", "`7` has already added another quantity");
+        let said = book(&shop, " 7 ", file, &[]).await;
+        said.complains(
+            "refused: line 2",
+            "`7` has already added another quantity, 12,",
+        );
         assert_eq!(said.status, Some(1));
     }
     book(&shop, "8", "sku,qty\nMUG,12\n", &[]).await.is_clean();
@@ -111,6 +114,19 @@ async fn a_delivery_ignores_the_columns_of_a_count_and_rejects_its_flags() {
     book(&shop, "7", file, &[]).await.is_clean();
     let expected = levels(&[("MUG", 52), ("TEE", 10), ("CAP", 5)]);
     assert_eq!(shop.levels().await, expected);
+}
+
+#[tokio::test]
+async fn a_delivery_to_several_places_is_not_booked_until_their_column_is_read_or_ignored() {
+    let shop = shop().await;
+    let file = "sku,Warehouse Name,qty\nMUG,Berlin,12\nMUG,Paris,1\n";
+    let said = book(&shop, "7", file, &[]).await;
+    said.complains("stock: ", "--column 'warehouse=Warehouse Name'");
+    assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
+    book(&shop, "7", file, &["--column", "warehouse="])
+        .await
+        .is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 53), ("TEE", 10)]));
 }
 
 #[tokio::test]

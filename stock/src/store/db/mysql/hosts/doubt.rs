@@ -3,8 +3,8 @@
 use std::fmt;
 
 /// What an operator does about a host that must not take writes.
-pub(super) const DEMOTE: &str = "make it read-only. Stop it instead if it is a semi-synchronous primary, where that \
-    statement would hang";
+pub(super) const DEMOTE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
+    semi-synchronous primary, where that statement would hang";
 
 /// Why a host that takes writes is not used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -23,6 +23,7 @@ pub(super) fn questions() -> Vec<Value> {
         get("/v1/stocks?sku=BAG&sku=KEY"),
         get("/v1/stocks?sku_prefix=BAG"),
         get("/v1/levels?sku=BAG&sku=unknown&warehouse_id=0"),
+        get("/v1/levels?sku=BAG&warehouse_ids=0&warehouse_ids=1"),
         rename("BAG", "BAG-RED"),
         rename("BAG", "BAG-BLUE"),
         rename("KEY", "BAG"),

@@ -1,7 +1,10 @@
 //! Sentinels and a cluster as the only lock node, with the default restart guard.
 
-use testkit::{RedisCluster, RedisServer, SentinelGroup, SqlDatabase, eventually};
+use stock::settings::LEASE;
+use stock::store::LockNodes;
+use testkit::{Port, RedisCluster, RedisServer, SentinelGroup, SqlDatabase, eventually};
 
+use crate::support::backends::Backend;
 use crate::support::buyers::{Buyer, Buyers, Wish};
 use crate::support::program::{Service, run};
 use crate::support::shop::{SENT, SOON};
@@ -93,4 +96,21 @@ async fn each_single_shard_as_the_lock_node_gets_the_url_of_its_cluster_in_the_l
         let advice = format!("write redis+cluster://{}", shard.addr());
         eventually(SOON, async || service.log().contains(&advice)).await;
     }
+}
+
+/// 0.1.3 has stored the hash of such a URL with its password.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_starts_on_the_sentinels_that_an_earlier_release_has_stored() {
+    let backend = Backend::sqlite().await;
+    let [first, second] = [(); 2].map(|()| Port::draw().unwrap());
+    let url = format!(
+        "redis+sentinel://:hush@{},{}/locks",
+        first.addr(),
+        second.addr()
+    );
+    let stored = LockNodes::new([&url], LEASE);
+    backend.store.agree_on_lock_nodes(&stored).await.unwrap();
+    let settings = [("DATABASE_URL", &*backend.url), ("REDLOCK_NODES", &*url)];
+    let service = Service::start(&settings).await;
+    service.client.get("/healthz").await.ok();
 }

@@ -2,14 +2,15 @@
 
 mod headers;
 mod hints;
+mod named;
 
 use std::fmt;
-use std::str::FromStr;
 
 use self::headers::{
     AVAILABLE, COMMITTED, COUNTS, EXPECTED, FALLBACK_LEVELS, FALLBACK_SKUS, LEVELS, OF_EXPORT,
     ONLY_OF_EXPORT, PLACES, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
 };
+pub(crate) use self::named::NamedColumn;
 use crate::files::error::{Problem, shown};
 
 /// How many headers a message lists.
@@ -63,48 +64,6 @@ impl Role {
             Self::Quantity => "quantity",
             Self::Expected => "expected",
         }
-    }
-}
-
-/// A column that the user names: `quantity=Bestand`. Without a header, no column has this role.
-#[derive(Debug, Clone)]
-pub(crate) struct NamedColumn {
-    role: Role,
-    header: String,
-    /// Whether the column is a quantity that has only the available units.
-    is_available: bool,
-}
-
-impl NamedColumn {
-    /// Its name in `--column`, if only a count can have such a column.
-    pub(super) fn of_count_only(&self) -> Option<&'static str> {
-        match self.role {
-            _ if self.header.is_empty() => None,
-            Role::Quantity if self.is_available => Some(AVAILABLE_UNITS),
-            Role::Expected => Some(self.role.name()),
-            _ => None,
-        }
-    }
-}
-
-impl FromStr for NamedColumn {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let named = text.split_once('=').and_then(|(name, header)| {
-            let is_available = name.trim().eq_ignore_ascii_case(AVAILABLE_UNITS);
-            let is_meant = |role: &Role| role.name().eq_ignore_ascii_case(name.trim());
-            let role = Role::ALL.into_iter().find(is_meant);
-            Some(Self {
-                role: role.or(is_available.then_some(Role::Quantity))?,
-                header: header.trim().to_owned(),
-                is_available,
-            })
-        });
-        named.ok_or_else(|| {
-            let names = Role::ALL.map(Role::name).join(", ");
-            format!("expected NAME=HEADER, where NAME is one of {names}, {AVAILABLE_UNITS}")
-        })
     }
 }
 
@@ -313,15 +272,12 @@ impl Columns {
         let has_work = has(Role::Quantity) || (regroups && has(Role::ProductId));
         if !has_work {
             let mut advice = self.offers();
-            match work {
-                Work::Delivery => {}
-                Work::Regrouping => advice += " or --column product_id=HEADER",
-                Work::Count if has(Role::ProductId) => {
+            if regroups {
+                advice += " or --column product_id=HEADER";
+            } else if work == Work::Count {
+                if has(Role::ProductId) {
                     advice += ", or --regroup to change only products";
                 }
-                Work::Count => {}
-            }
-            if work == Work::Count {
                 advice = format!("{advice}. {SETS_COUNTS}");
             }
             return Err(format!("no column has quantities: use {advice}"));

@@ -1,4 +1,4 @@
-//! The settings of sessions.
+//! The settings of sessions, and what their commits show.
 
 use std::collections::HashMap;
 use std::time::Instant;
@@ -10,6 +10,7 @@ use tokio::time::{sleep, sleep_until};
 use super::connect::Setup;
 use super::pool::TRUSTED;
 use super::*;
+use crate::domain::operation::{Quantity, StockKey};
 use crate::store::db::rejections::Rejections;
 use crate::store::{DatabaseUrl, Writers};
 
@@ -127,4 +128,24 @@ async fn a_cluster_without_named_locks_is_told_from_other_errors() {
             "{text}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_with_a_log_entry_is_remembered_and_makes_a_trial_needless() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let url = database.url().parse().unwrap();
+    let store = crate::store::open(&url).await.unwrap();
+    store.migrate().await.unwrap();
+    let commits = store.transactions.commits().unwrap();
+    store.begin().await.unwrap().commit().await.unwrap();
+    assert!(commits.needs_trial() && commits.take_recent().is_empty());
+
+    let key = StockKey::new(1, 0).unwrap();
+    let created = store.create(key.variant_id, key, Quantity::new(5).unwrap());
+    created.await.unwrap();
+    let logged = database.query("SELECT request_id FROM product_stock_logs");
+    let logged = logged.await.unwrap().remove(0).remove(0).unwrap();
+    let remembered = commits.take_recent().pop_back().unwrap();
+    assert_eq!(remembered.request_id.as_str(), logged);
+    assert!(!commits.needs_trial());
 }

@@ -9,6 +9,14 @@ use super::*;
 use crate::domain::request::RequestId;
 use crate::store::db::mysql::hosts::report::{Log, Report};
 
+fn entry(letter: char) -> EntryId {
+    EntryId {
+        stock_id: 1,
+        version: 0,
+        request_id: RequestId::stored(letter.to_string()),
+    }
+}
+
 fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
     let (role, name) = match letter {
         'W' | 'F' | 'U' | 'A' | 'B' | '?' => (Role::Writer, host.to_string()),
@@ -20,11 +28,7 @@ fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
         _ => return Check::Failed,
     };
     let is_galera = "GHdj".contains(letter);
-    let newest = "AB".contains(letter).then(|| EntryId {
-        stock_id: 1,
-        version: 0,
-        request_id: RequestId::stored(letter.to_string()),
-    });
+    let newest = "AB".contains(letter).then(|| entry(letter));
     let log = Log {
         is_incomplete: wanted.iter().any(|entry| Some(entry) != newest.as_ref()),
         found: newest
@@ -53,8 +57,15 @@ fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
 
 #[track_caller]
 fn assert_history(steps: &[(&'static str, &str)]) {
+    assert_history_after(None, steps);
+}
+
+/// The same for an instance that has made this commit on its first host.
+#[track_caller]
+fn assert_history_after(commit: Option<EntryId>, steps: &[(&'static str, &str)]) {
     let first = steps[0].0.char_indices();
     let mut chooser = Chooser::new(first.map(|(host, letter)| check(host, letter, &[])));
+    chooser.note_commits(commit);
     for (hosts, expected) in steps {
         for (host, letter) in hosts.char_indices() {
             chooser.note(host, check(host, letter, &chooser.wanted()));
@@ -200,6 +211,13 @@ fn the_primary_goes_on_after_an_outage_unless_other_instances_may_have_moved() {
     // In a ring, an instance that has started beside both hosts takes the one that remains.
     let ring = [("Fr", "write 0"), ("FF", "write 0"), ("FF", "write 0")];
     assert_history(&[&ring[..], &[("xF", "write 0"), ("FF", tie)]].concat());
+}
+
+#[test]
+fn a_successor_needs_no_commit_that_the_primary_has_lost_in_a_restore() {
+    let beside = ("AA", "write 0");
+    let steps = [("Ar", "write 0"), beside, beside, beside, ("xA", "write 1")];
+    assert_history_after(Some(entry('B')), &steps);
 }
 
 #[test]

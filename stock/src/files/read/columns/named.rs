@@ -1,0 +1,47 @@
+//! The values of `--column`.
+
+use std::str::FromStr;
+
+use super::{AVAILABLE_UNITS, Role};
+
+/// A column that the user names: `quantity=Bestand`. Without a header, no column has this role.
+#[derive(Debug, Clone)]
+pub(crate) struct NamedColumn {
+    pub(super) role: Role,
+    pub(super) header: String,
+    /// Whether the column is a quantity that has only the available units.
+    pub(super) is_available: bool,
+}
+
+impl NamedColumn {
+    /// Its name in `--column`, if only a count can have such a column.
+    pub(crate) fn of_count_only(&self) -> Option<&'static str> {
+        match self.role {
+            _ if self.header.is_empty() => None,
+            Role::Quantity if self.is_available => Some(AVAILABLE_UNITS),
+            Role::Expected => Some(self.role.name()),
+            _ => None,
+        }
+    }
+}
+
+impl FromStr for NamedColumn {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let named = text.split_once('=').and_then(|(name, header)| {
+            let is_available = name.trim().eq_ignore_ascii_case(AVAILABLE_UNITS);
+            let is_meant = |role: &Role| role.name().eq_ignore_ascii_case(name.trim());
+            let role = Role::ALL.into_iter().find(is_meant);
+            Some(Self {
+                role: role.or(is_available.then_some(Role::Quantity))?,
+                header: header.trim().to_owned(),
+                is_available,
+            })
+        });
+        named.ok_or_else(|| {
+            let names = Role::ALL.map(Role::name).join(", ");
+            format!("expected NAME=HEADER, where NAME is one of {names}, {AVAILABLE_UNITS}")
+        })
+    }
+}

@@ -32,7 +32,7 @@ impl Instance {
         }
     }
 
-    /// Waits until the log has these words, after those of the previous call.
+    /// Waits until the log has these words, behind the place that the previous call has found.
     async fn until_logged(&mut self, words: &str) {
         println!("waiting for `{words}`");
         let find = || self.service.log()[self.read..].find(words);

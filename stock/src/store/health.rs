@@ -42,7 +42,9 @@ impl Store {
 
     /// Whether the server accepts statements, but finishes no commit.
     pub(crate) fn commits_hang(&self) -> bool {
-        self.transactions.commits().is_some_and(Commits::hang)
+        self.transactions
+            .commits()
+            .is_some_and(Commits::are_hanging)
     }
 
     /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that commits finish.

@@ -22,6 +22,7 @@ pub(crate) async fn killed_and_repeated_during_a_sale(shop: &Shop) {
     let sale = AbortOnDropHandle::new(tokio::spawn(async move {
         loop {
             client.change(1, "lock", json!({"quantity": 1})).await;
+            // The pause leaves the processors to the imports.
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }));
@@ -43,6 +44,7 @@ pub(crate) async fn killed_and_repeated_during_a_sale(shop: &Shop) {
     let (took, mut rng) = (began.elapsed(), testkit::seeded_rng());
     for _ in 0..3 {
         let mut killed = shop.spawn(&import("adds"));
+        // Any moment is right for the kill, so this waits for no condition.
         tokio::time::sleep(took.mul_f64(rng.random_range(0.1..0.5))).await;
         killed.kill().await.unwrap();
     }

@@ -170,6 +170,8 @@ async fn a_new_cart_after_a_failed_payment_is_paid_unless_the_notice_unlocks_it(
         let paid = site.post("/v1/orders/50/reserve", payment).await;
         assert_eq!(paid.status, status, "{paid:?}");
     }
+    let page = Document::read("stock/docs/recipes.md").text;
+    assert!(page.contains("If the payment fails, send nothing"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -55,7 +55,7 @@ pub(super) async fn write(
     let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         if let Some(delivery) = &file.options.add {
-            additions::add_all(inventory, columns, outcomes, (delivery, &reason)).await?;
+            additions::add_all(inventory, columns, outcomes, delivery, &reason).await?;
         }
         shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
         empty_short_records(inventory, columns, outcomes, &reason).await?;

@@ -114,7 +114,7 @@ impl Commits {
     }
 
     /// Whether the latest trial did not finish, and no commit has finished since.
-    pub(in crate::store) fn hang(&self) -> bool {
+    pub(in crate::store) fn are_hanging(&self) -> bool {
         self.0.state.lock().health == Health::Hanging
     }
 
@@ -162,12 +162,12 @@ mod tests {
         assert!(commits.until_slow().now_or_never().is_none());
         commits.note_slow();
         assert!(commits.until_slow().now_or_never().is_some());
-        assert!(commits.needs_trial() && !commits.hang());
+        assert!(commits.needs_trial() && !commits.are_hanging());
         commits.note_hanging_trial();
         commits.note_slow();
-        assert!(commits.needs_trial() && commits.hang());
+        assert!(commits.needs_trial() && commits.are_hanging());
         commits.note(entry(2));
-        assert!(!commits.needs_trial() && !commits.hang());
+        assert!(!commits.needs_trial() && !commits.are_hanging());
     }
 
     #[test]

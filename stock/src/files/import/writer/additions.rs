@@ -15,7 +15,8 @@ pub(super) async fn add_all(
     inventory: &Inventory,
     columns: &Columns,
     outcomes: &mut [Outcome],
-    (delivery, reason): (&Reference, &Reason),
+    delivery: &Reference,
+    reason: &Reason,
 ) -> Result<(), Error> {
     let request = |plan: &Plan| {
         let units = plan.adds.filter(|units| units.get() > 0)?;

@@ -82,14 +82,14 @@ impl Hosts {
             let known = self.chooser.doubts();
             self.chooser.note_commits(commits.take_recent());
             self.chooser.note(monitor.host, check);
-            self.report(&known);
+            self.tell_operator(&known);
             self.move_from(before.as_ref());
             checks.push(monitor.check_later(self.chooser.wanted()));
         }
     }
 
-    /// Tells the operator of hosts that take writes and are not used, unless the reason is `known`.
-    fn report(&self, known: &[(usize, Doubt)]) {
+    /// Sets the gauge of primaries, and logs why a writable host is not used, unless that reason is `known`.
+    fn tell_operator(&self, known: &[(usize, Doubt)]) {
         let primaries = u32::try_from(self.chooser.primaries()).unwrap_or(u32::MAX);
         gauge!("stock_database_primaries").set(primaries);
         let doubts = self.chooser.doubts().into_iter();

@@ -146,7 +146,7 @@ impl Chooser {
             self.commits.clear();
         }
         for host in &mut self.hosts {
-            host.has_news = false;
+            host.has_new_entry = false;
             if !host.rivals.is_empty() {
                 host.rivals = BTreeSet::from([writer]);
             }
@@ -258,7 +258,8 @@ impl Chooser {
     /// The latest changes that this instance has seen. A host that has these has the earlier ones too.
     fn seen(&self) -> Vec<EntryId> {
         let hosts = self.hosts.iter().enumerate();
-        let in_use = hosts.filter(|(place, host)| self.is_last_writer(*place) || host.has_news);
+        let in_use =
+            hosts.filter(|(place, host)| self.is_last_writer(*place) || host.has_new_entry);
         let newest = in_use.filter_map(|(_, host)| host.newest.as_ref());
         self.commits.iter().chain(newest).cloned().collect()
     }

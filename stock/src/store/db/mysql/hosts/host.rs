@@ -46,7 +46,7 @@ pub(super) struct Host {
     /// The newest log entry that it has reported.
     pub(super) newest: Option<EntryId>,
     /// Whether `newest` has appeared while the instance had no host for writes. Other instances may sell here.
-    pub(super) has_news: bool,
+    pub(super) has_new_entry: bool,
 }
 
 impl Host {
@@ -78,7 +78,7 @@ impl Host {
             }
         }
         if let Some(log) = &report.log {
-            self.has_news |= report.status.role == Role::Writer && log.newest != self.newest;
+            self.has_new_entry |= report.status.role == Role::Writer && log.newest != self.newest;
             self.newest.clone_from(&log.newest);
         }
         self.report = Some(report);
@@ -94,7 +94,7 @@ impl Host {
     pub(super) fn trust(&mut self) {
         self.rivals.clear();
         self.is_former_primary = false;
-        self.has_news = false;
+        self.has_new_entry = false;
     }
 
     /// `None` if it does not respond.

@@ -9,9 +9,6 @@ use crate::contender::Kind;
 
 /// The number of nodes.
 pub(crate) const NODES: usize = 5;
-/// The ttl of all locks except those of `many-leases`. It is longer than any turn, so that a key that is left behind does not
-/// expire before it is counted.
-pub(crate) const TTL: Duration = Duration::from_secs(60);
 
 /// Measures `redlock` against `rslock` and against a bare lock.
 #[derive(Debug, Parser)]

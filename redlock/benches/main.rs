@@ -10,7 +10,6 @@ mod contender;
 mod page;
 mod servers;
 mod tests;
-mod worker;
 mod workload;
 
 use std::process::ExitCode;
@@ -23,7 +22,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::args::Args;
 use crate::servers::Servers;
-use crate::workload::{Bench, Report};
+use crate::workload::{Bench, Report, worker};
 
 fn main() -> anyhow::Result<ExitCode> {
     if !std::env::args().any(|arg| arg == "--bench") {

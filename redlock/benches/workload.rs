@@ -2,16 +2,18 @@
 
 mod beside_readers;
 mod cluster;
+mod comparison;
 mod contended_processes;
 mod contended_tasks;
-pub(crate) mod contest;
+mod contest;
 mod cycles;
 mod distant_nodes;
-pub(crate) mod free;
+mod figures;
+mod free;
 mod free_lock;
 mod handover;
 mod hung_nodes;
-pub(crate) mod leases;
+mod leases;
 mod many_leases;
 pub(crate) mod measures;
 mod processes;
@@ -22,6 +24,7 @@ mod slots;
 mod tasks;
 mod throughput;
 mod uneven_nodes;
+pub(crate) mod worker;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 

@@ -16,8 +16,13 @@ struct House {
 
 const HOUSES: [House; 2] = [REDLOCK, STOCK];
 
-/// Programs have no layers.
-const PROGRAMS: [&str; 2] = ["redlock/src/bin/redlock", "xtask/src"];
+/// Programs and benches have no layers, and are checked only for circles.
+const PROGRAMS: [&str; 4] = [
+    "redlock/benches",
+    "redlock/src/bin/redlock",
+    "stock/benches/stock",
+    "xtask/src",
+];
 
 const REDLOCK: House = House {
     source: "redlock/src",

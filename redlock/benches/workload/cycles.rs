@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use testkit::measure::{Times, processor_time};
 
-use super::free::{Figures, Latencies};
+use super::figures::{Figures, Latencies};
 use super::fresh_key;
 use crate::contender::Contender;
 

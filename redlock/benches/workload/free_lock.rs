@@ -1,6 +1,7 @@
 //! How long one task waits for free locks.
 
-use super::free::{FLEETS, Load, compare};
+use super::comparison::{FLEETS, compare};
+use super::free::Load;
 use super::{Bench, Report};
 use crate::contender::{Kind, etcd};
 

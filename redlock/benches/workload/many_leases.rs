@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::leases::{Held, Holding};
 use super::measures::{ACQUIRE_P99, CORES, LOST, MEMORY, RATE};
+use super::worker::{Job, Orders, Worker};
 use super::{Bench, Report};
 use crate::contender::Kind;
-use crate::worker::{Job, Orders, Worker};
 
 const KIND: Kind = Kind::Redlock;
 

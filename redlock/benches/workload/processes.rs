@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::Bench;
 use super::contest::{Contest, Record};
+use super::worker::{Job, Orders, Worker};
 use crate::contender::Kind;
-use crate::worker::{Job, Orders, Worker};
 
 /// Processes that are connected and ready.
 pub(super) struct Processes {

@@ -8,8 +8,7 @@ use testkit::measure::{Times, Turn};
 use super::contest::work;
 use super::measures::{BUSY, RATE, WAIT_P99};
 use super::{Bench, Report, fresh_key};
-use crate::args::TTL;
-use crate::contender::{Kind, ours};
+use crate::contender::{Kind, TTL, ours};
 
 const TASKS: u32 = 64;
 const SLOTS: u32 = 8;

@@ -6,10 +6,9 @@ use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use testkit::measure::processor_time;
 
-use super::free::Figures;
+use super::figures::Figures;
 use super::fresh_key;
-use crate::args::TTL;
-use crate::contender::Contender;
+use crate::contender::{Contender, TTL};
 
 const TASKS: u32 = 64;
 /// The number of different ttls with [`Habit::SeveralTtls`].

@@ -1,6 +1,7 @@
 //! The throughput of many tasks with free names.
 
-use super::free::{FLEETS, Load, compare};
+use super::comparison::{FLEETS, compare};
+use super::free::Load;
 use super::tasks::Habit;
 use super::{Bench, Report};
 use crate::contender::Kind;

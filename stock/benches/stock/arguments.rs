@@ -8,7 +8,7 @@ use clap::{Parser, value_parser};
 
 use crate::baskets::History;
 use crate::database::Engine;
-use crate::{command, scene};
+use crate::{command_kind, scene};
 
 /// Measures the program `stock`.
 #[derive(Debug, Parser)]
@@ -64,7 +64,7 @@ impl Arguments {
 
 fn names() -> PossibleValuesParser {
     let scenes = scene::ALL.iter().map(|scene| scene.name);
-    PossibleValuesParser::new(scenes.chain(command::ALL.map(command::Kind::name)))
+    PossibleValuesParser::new(scenes.chain(command_kind::ALL.map(command_kind::Kind::name)))
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {

@@ -13,21 +13,13 @@ use testkit::measure::{Sheet, Turn, Usage};
 
 use crate::STOCK;
 use crate::arguments::Arguments;
+use crate::command_kind::{ALL, Kind};
 use crate::contender::Contender;
 use crate::database::{Database, Engine};
 use crate::measures::{MEMORY, TIME};
 
 /// How often the memory of a command is read.
 const SAMPLE: Duration = Duration::from_millis(20);
-
-pub(crate) const ALL: [Kind; 3] = [Kind::Import, Kind::Copy, Kind::Check];
-
-#[derive(Clone, Copy)]
-pub(crate) enum Kind {
-    Import,
-    Copy,
-    Check,
-}
 
 /// A command that has succeeded.
 struct Finished {
@@ -57,16 +49,6 @@ pub(crate) async fn run(arguments: &Arguments, sheet: &mut Sheet) -> anyhow::Res
         eprintln!("measured {} in {:.0?}", kind.name(), started.elapsed());
     }
     Ok(())
-}
-
-impl Kind {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Import => "import",
-            Self::Copy => "copy",
-            Self::Check => "check",
-        }
-    }
 }
 
 impl Finished {

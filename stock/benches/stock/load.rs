@@ -12,11 +12,11 @@ use testkit::measure::Usage;
 use tokio::task::JoinSet;
 use tokio::time::sleep_until;
 
-use crate::baskets::Baskets;
 use crate::connection::Connection;
 use crate::feed::{self, Consumers};
+use crate::plan::Plan;
 use crate::request::{self, Checkout};
-use crate::scene::{Asks, Scene};
+use crate::scene::Asks;
 use crate::tally::Tally;
 
 /// An instance.
@@ -24,16 +24,6 @@ use crate::tally::Tally;
 pub(crate) struct Target {
     pub(crate) address: SocketAddr,
     pub(crate) process: u32,
-}
-
-/// What the clients do.
-pub(crate) struct Plan {
-    pub(crate) scene: Scene,
-    /// The variants of the articles, all in warehouse 0.
-    pub(crate) variants: Vec<u64>,
-    pub(crate) baskets: Baskets,
-    /// The time after the warm-up.
-    pub(crate) length: Duration,
 }
 
 /// Runs the clients. Returns a tally for each instance.

@@ -3,20 +3,22 @@
 //! `cargo bench -p stock` starts its own servers. It prints all figures, and then the tables of `docs/benchmarks.md`,
 //! which describes the method. `cargo bench -p stock -- --help` lists the options.
 //!
-//! Reading order: `scene` and `contender`, `run` and `turn`, then `deployment` for the servers and `load` for the clients.
+//! Reading order: `scene` and `contender`, `run` and `turn`, then `turn/deployment` for the servers and `load` for the clients.
 
 mod arguments;
 mod baskets;
 mod command;
+mod command_kind;
 mod connection;
 mod contender;
 mod count;
 mod database;
-mod deployment;
 mod feed;
+mod instance;
 mod load;
 mod measures;
 mod page;
+mod plan;
 mod request;
 mod run;
 mod scene;

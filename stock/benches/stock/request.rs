@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use stock::request::RequestId;
 
-use crate::load::Plan;
+use crate::plan::Plan;
 use crate::scene::Asks;
 
 /// The two requests of a buyer.

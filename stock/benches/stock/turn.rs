@@ -1,21 +1,24 @@
 //! A turn of one contender in one scene: creates records, starts instances, measures, and checks the result.
 
+mod deployment;
+
 use std::fmt;
 use std::time::Duration;
 
 use testkit::RedisServer;
 use testkit::measure::Measure;
 
+use self::deployment::Deployment;
 use crate::arguments::Arguments;
 use crate::baskets::{Baskets, Shape};
 use crate::contender::Contender;
 use crate::count;
 use crate::database::Database;
-use crate::deployment::Deployment;
-use crate::load::{self, Plan};
+use crate::load;
 use crate::measures::{
     FAILED, FEED_P99, LEAST, MEMORY, ORDER_TRIPS, P50, P99, PAYMENT_TRIPS, PROCESSOR, RATE,
 };
+use crate::plan::Plan;
 use crate::scene::Scene;
 use crate::tally::Tally;
 

@@ -15,7 +15,7 @@ use crate::connection::Connection;
 use crate::database::Database;
 use crate::measures::BESIDE_SALE;
 use crate::request::post;
-use crate::{STOCK, deployment};
+use crate::{STOCK, instance};
 
 /// A record has its creation, and a lock with an open hold for each further entry. So a million entries have 200,000
 /// records, which is the most that a check keeps in memory.
@@ -31,7 +31,7 @@ pub(super) async fn measure(database: &Database, entries: u64) -> anyhow::Result
     write_shop(database, entries).await?;
     let alone = check(database, &format!("log entries: {entries},")).await?;
 
-    let mut service = deployment::service(STOCK.as_ref());
+    let mut service = instance::service(STOCK.as_ref());
     let server = StockServer::start(service.env("DATABASE_URL", database.url())).await?;
     let is_over = AtomicBool::new(false);
     let buyers = (1..=BUYERS).map(|variant| buy(server.addr(), variant, &is_over));
@@ -41,7 +41,7 @@ pub(super) async fn measure(database: &Database, entries: u64) -> anyhow::Result
         finished
     };
     let (_, beside_sale) = tokio::try_join!(try_join_all(buyers), checking)?;
-    deployment::stop(&server).await?;
+    instance::stop(&server).await?;
     let mut figures = alone.figures();
     figures.push((BESIDE_SALE, beside_sale.time.as_secs_f64()));
     Ok(figures)

@@ -8,11 +8,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testkit::Child;
 
+use super::contest::{Contest, contest};
+use super::free::Free;
+use super::leases::{Holding, hold};
 use crate::args::Args;
 use crate::contender::Kind;
-use crate::workload::contest::{Contest, contest};
-use crate::workload::free::Free;
-use crate::workload::leases::{Holding, hold};
 
 /// The line of a worker that is connected.
 const READY: &str = "ready";

@@ -2,22 +2,18 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use futures_util::future::try_join_all;
-use rustix::process::Signal;
 use testkit::{Mode, Port, Proxy, RedisServer, StockServer};
 use url::Url;
 
+use super::Turn;
 use crate::STOCK;
 use crate::contender::Contender;
+use crate::instance::{service, stop};
 use crate::load::Target;
-use crate::turn::Turn;
-
-/// The timeout for a shutdown, in which `resident` writes its waiting orders.
-const SHUTDOWN: Duration = Duration::from_secs(120);
 
 /// Running instances. They are killed when this value is dropped.
 pub(crate) struct Deployment {
@@ -79,21 +75,6 @@ impl Deployment {
         try_join_all(self.instances.iter().map(stop)).await?;
         Ok(())
     }
-}
-
-/// The command of an instance. It has the default log filter, without the lines of the start and the end.
-pub(crate) fn service(program: &Path) -> Command {
-    let mut command = StockServer::command(program);
-    command.env("RUST_LOG", "warn,sqlx=error");
-    command
-}
-
-/// Ends an instance as Ctrl-C does: it writes all orders and releases its leases, but does not wait for load balancers.
-pub(crate) async fn stop(instance: &StockServer) -> anyhow::Result<()> {
-    instance.signal(Signal::INT)?;
-    let status = instance.ended(SHUTDOWN).await?;
-    ensure!(status.success(), "the service has ended with {status}");
-    Ok(())
 }
 
 /// The settings that all instances share.

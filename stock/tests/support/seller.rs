@@ -75,7 +75,12 @@ pub(crate) struct Seller {
 impl Seller {
     pub(crate) async fn start(place: &Place) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "support::seller::process", "--nocapture"]);
+        command.args([
+            "--exact",
+            "support::seller::process",
+            "--ignored",
+            "--nocapture",
+        ]);
         command
             .env(DATABASE, &place.database)
             .env(REDIS, &place.redis);
@@ -124,8 +129,9 @@ async fn answered_by(child: Arc<Child>) -> Vec<RequestId> {
     answered
 }
 
-/// The process itself. Does nothing in a normal test run.
+/// The process itself.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "no test: other tests start it as a process"]
 async fn process() {
     let Ok(database) = std::env::var(DATABASE) else {
         return;

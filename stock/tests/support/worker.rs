@@ -71,7 +71,12 @@ impl Worker {
     pub(crate) async fn start(database: &str, nodes: &str, planted: Option<&str>) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
-            .args(["--exact", "support::worker::process", "--nocapture"])
+            .args([
+                "--exact",
+                "support::worker::process",
+                "--ignored",
+                "--nocapture",
+            ])
             .env(DATABASE, database)
             .env(NODES, nodes)
             .envs(planted.map(|planted| (PLANTED, planted)));
@@ -108,8 +113,9 @@ impl Worker {
     }
 }
 
-/// The process itself. Does nothing in a normal test run.
+/// The process itself.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "no test: other tests start it as a process"]
 async fn process() {
     let Ok(database) = std::env::var(DATABASE) else {
         return;

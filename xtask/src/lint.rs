@@ -1,35 +1,9 @@
-//! All checks that run no test.
+//! The checks of each change that run no test.
 
 use std::process::Command;
 
-use anyhow::ensure;
-
 use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
 use crate::{api, layers, needs, python, setup};
-
-/// Common feature combinations of `redlock`, in addition to the defaults of each crate.
-const COMBINATIONS: [&[&str]; 9] = [
-    &["--no-default-features"],
-    &["--no-default-features", "--features", "sim"],
-    &["--no-default-features", "--features", "metrics"],
-    &["--no-default-features", "--features", "tls"],
-    &["--no-default-features", "--features", "tls-no-provider"],
-    &["--no-default-features", "--features", "cluster"],
-    &["--no-default-features", "--features", "sentinel"],
-    &["--no-default-features", "--features", "redis,sim"],
-    &["--no-default-features", "--features", "cli"],
-];
-
-/// Crates that only the feature `service` of `stock` may need.
-const ONLY_FOR_THE_SERVICE: [&str; 7] = [
-    "axum",
-    "csv",
-    "h2",
-    "hyper",
-    "mimalloc",
-    "utoipa",
-    "utoipa-swagger-ui",
-];
 
 /// The scripts, and folders of scripts, that `luacheck` checks, by the rules in `.luacheckrc`.
 const LUA: &[&str] = &[
@@ -52,7 +26,7 @@ const PYTHON: [&str; 1] = ["stock/tests/system/python_client.py"];
 /// If a check fails.
 pub(crate) fn check_all() -> anyhow::Result<()> {
     announce("formatting");
-    run(&mut cargo(&["fmt", "--all", "--check"]))?;
+    run(&mut cargo(&["format", "--check"]))?;
     announce("layers and import circles");
     layers::check(&root())?;
     setup::install(&setup::packages_to_install(&needs::LINT)?)?;
@@ -108,55 +82,10 @@ fn check_crates() -> anyhow::Result<()> {
         "-D",
         "warnings",
     ]))?;
-    announce("the tests of plain `cargo test`");
-    run(&mut cargo(&["clippy", "--tests", "--", "-D", "warnings"]))?;
     announce("documentation");
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
     announce("public API");
-    api::check()?;
-    for published in ["redlock", "stock"] {
-        // A build of the workspace unifies features. This would hide features that a crate forgot to enable.
-        announce(&format!("{published} on its own"));
-        run(&mut cargo(&[
-            "clippy", "-p", published, "--", "-D", "warnings",
-        ]))?;
-    }
-    for combination in COMBINATIONS {
-        announce(&format!("redlock with {}", combination.join(" ")));
-        run(cargo(&["clippy", "-p", "redlock"])
-            .args(combination)
-            .args(["--", "-D", "warnings"]))?;
-    }
-    announce("stock with --no-default-features");
-    check_crates_of_the_shop()?;
-    run(cargo(&["clippy", "-p", "stock", "--no-default-features"]).args(["--", "-D", "warnings"]))
-}
-
-/// Checks that `examples/shop`, which uses `stock` without its default features, builds no crate of the service.
-fn check_crates_of_the_shop() -> anyhow::Result<()> {
-    let mut tree = cargo(&["tree", "-p", "shop", "--edges=no-dev", "--prefix=none"]);
-    let output = tree.output()?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "`cargo tree` failed: {errors}");
-    let tree = String::from_utf8(output.stdout)?;
-    let is_built = |name: &&str| {
-        tree.lines()
-            .any(|line| line.split(' ').next() == Some(name))
-    };
-    let unwanted: Vec<_> = ONLY_FOR_THE_SERVICE.into_iter().filter(is_built).collect();
-    ensure!(
-        unwanted.is_empty(),
-        "`stock` builds {unwanted:?} without its feature `service`"
-    );
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_program_without_the_service_builds_none_of_its_crates() {
-        super::check_crates_of_the_shop().unwrap();
-    }
+    api::check()
 }

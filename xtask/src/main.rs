@@ -6,11 +6,13 @@ mod chaos;
 mod circles;
 mod command;
 mod containers;
+mod features;
 mod imports;
 mod layers;
 mod lint;
 mod needs;
 mod oldest_redis;
+mod prerelease;
 mod python;
 mod recordings;
 mod release;
@@ -35,8 +37,10 @@ struct Arguments {
 enum Verb {
     /// Install missing programs, then test both crates on real servers. `--long` runs the other tests.
     Test(test::Options),
-    /// Check formatting, dependencies, packages, clippy, documentation, and every crate and feature combination.
+    /// Check formatting, dependencies, packages, clippy, documentation and the public API.
     Lint,
+    /// Run the checks that take too long for each change, such as the releases beside this version.
+    Prerelease(prerelease::Options),
     /// Write the public API of both crates into their `public-api.txt`, and compare it with the releases.
     Api,
     /// Build releases from the git history, and run them beside the present version.
@@ -59,7 +63,8 @@ fn main() -> ExitCode {
         Verb::Chaos(options) => chaos::run(&options),
         Verb::Simulate(options) => simulate::replay(&options),
         Verb::Api => api::update(),
-        Verb::Beside(options) => release::run_beside(&options),
+        Verb::Prerelease(options) => Ok(prerelease::run_checks(&options)),
+        Verb::Beside(options) => release::run_beside(&options).map(|()| ExitCode::SUCCESS),
         Verb::Bench(options) => release::bench(&options),
         Verb::Record(options) => release::record(&options),
         Verb::Archive(options) => archive::build(&options).map(|()| ExitCode::SUCCESS),

@@ -10,7 +10,7 @@ use crate::command::{announce, cargo, root, run, target};
 use crate::{api, recordings, setup};
 
 /// The options of `cargo xtask beside`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct Beside {
     /// Commits or tags [default: every recorded release].
     releases: Vec<String>,
@@ -34,7 +34,7 @@ pub(crate) struct Record {
 }
 
 /// Runs the tests in which programs of a release work beside the present ones.
-pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<ExitCode> {
+pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<()> {
     let mut releases = options.releases.clone();
     if releases.is_empty() {
         releases.extend(recordings::list()?.into_iter().map(|(name, _)| name));
@@ -48,7 +48,7 @@ pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<ExitCode> {
         tests.args(["--run-ignored", "only", "::compatibility::beside::"]);
         run(tests.env("RELEASE_PROGRAMS", programs))?;
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// Builds the present bench with the `redlock` of a release, and lets that program take part in the bench.

@@ -16,7 +16,7 @@ const PROGRAM: &str = "testkit-shared";
 /// A server that tests can share.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Kind {
-    /// The argument of [`PROGRAM`].
+    /// The argument of [`PROGRAM`]: `sql`, or an image.
     name: &'static str,
     /// The variable for its URL.
     variable: &'static str,
@@ -30,9 +30,16 @@ pub(crate) const SQL: Kind = Kind {
 
 /// MySQL 9 in a container.
 const MYSQL9: Kind = Kind {
-    name: "mysql9",
+    name: "mysql:9",
     variable: "TEST_MYSQL_URL",
 };
+
+impl Kind {
+    /// A container of this image in the place of [`SQL`].
+    pub(crate) fn sql_from(image: &'static str) -> Self {
+        Self { name: image, ..SQL }
+    }
+}
 
 /// The servers of the whole suite, with or without its container tests.
 pub(crate) fn of_all(containers: bool) -> Vec<Kind> {
@@ -125,7 +132,7 @@ mod tests {
             (
                 "stock::stock-tests",
                 "containers::a timed::containers::b",
-                "mysql9",
+                "mysql:9",
             ),
             ("redlock::redlock-tests", "servers::a servers::b", ""),
         ] {

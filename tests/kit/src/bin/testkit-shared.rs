@@ -1,4 +1,4 @@
-//! Runs one SQL server for all tests of a run: `testkit-shared sql` or `testkit-shared mysql9`.
+//! Runs one SQL server for all tests of a run: `testkit-shared sql` for the installed one, or `testkit-shared IMAGE` for a container, such as `mysql:9`.
 //!
 //! Prints the server's URL when it answers, and stops the server when standard input ends. If this
 //! program is interrupted or killed, the reaper stops the server.
@@ -12,9 +12,9 @@ use testkit::{SqlBuilder, SqlServer, StartError};
 async fn main() -> ExitCode {
     let started = match std::env::args().nth(1).as_deref() {
         Some("sql") => for_many_tests().start().await,
-        Some("mysql9") => for_many_tests().start_container().await,
-        other => {
-            eprintln!("error: the server must be `sql` or `mysql9`, not {other:?}");
+        Some(image) => for_many_tests().start_image(image).await,
+        None => {
+            eprintln!("error: name the server: `sql`, or an image such as `mysql:9`");
             return ExitCode::from(2);
         }
     };

@@ -31,7 +31,7 @@ const PULLED_WITHIN: Duration = Duration::from_secs(120);
 )]
 pub(crate) struct Recipe {
     /// The name of the image, with its tag.
-    pub(crate) image: &'static str,
+    pub(crate) image: String,
     /// The port inside of the container.
     pub(crate) port: u16,
     /// Environment variables, as `NAME=value`.
@@ -102,7 +102,7 @@ impl ContainerHost {
 
     /// The image, for messages.
     pub(crate) fn image(&self) -> String {
-        self.recipe.image.to_owned()
+        self.recipe.image.clone()
     }
 
     /// Whether the server has ended. False if the engine does not answer.

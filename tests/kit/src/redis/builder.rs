@@ -182,7 +182,7 @@ impl RedisBuilder {
         command.extend(self.common_args());
         Ok(Host::Container(
             ContainerHost::start(Recipe {
-                image,
+                image: image.to_owned(),
                 port: 6379,
                 env: &[],
                 command,

@@ -108,12 +108,21 @@ impl SqlBuilder {
     ///
     /// As [`SqlServer::container_mysql9`].
     pub async fn start_container(&self) -> Result<SqlServer, StartError> {
+        self.start_image(IMAGE).await
+    }
+
+    /// Starts a container of this image of MySQL or MariaDB.
+    ///
+    /// # Errors
+    ///
+    /// If the container engine or the image is not available.
+    pub async fn start_image(&self, image: &str) -> Result<SqlServer, StartError> {
         let mut command = vec!["mysqld".to_owned()];
         command.extend(self.all_args());
         let env = &["MYSQL_ALLOW_EMPTY_PASSWORD=yes", "MYSQL_DATABASE=test"];
         let host = Host::Container(
             ContainerHost::start(Recipe {
-                image: IMAGE,
+                image: image.to_owned(),
                 port: 3306,
                 env,
                 command,

@@ -37,7 +37,7 @@ impl Container {
         let (image, tag) = recipe
             .image
             .rsplit_once(':')
-            .unwrap_or((recipe.image, "latest"));
+            .unwrap_or((&recipe.image, "latest"));
         let mut request = GenericImage::new(image, tag)
             .with_container_name(name)
             .with_network(NETWORK)

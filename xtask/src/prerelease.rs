@@ -1,0 +1,152 @@
+//! `cargo xtask prerelease`: the checks that take too long for each change, or that can fail without one.
+
+use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
+
+use clap::ValueEnum;
+
+use crate::command::{announce, cargo, root, run, succeeds};
+use crate::shared_servers::{Kind, SharedServers};
+use crate::{containers, features, python, release, test};
+
+/// The oldest version of Rust that `redlock` supports.
+const OLDEST_RUST: &str = "1.88";
+
+/// Where `cargo deny` gets the advisories.
+const ADVISORIES: &str = "https://github.com/RustSec/advisory-db";
+
+/// The options of `cargo xtask prerelease`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// The checks to run. A check that is named fails if it cannot run on this machine [default: all].
+    checks: Vec<Check>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Check {
+    /// Clippy on each crate alone, and on each feature alone.
+    Features,
+    /// `redlock` builds with the oldest Rust that it supports.
+    OldestRust,
+    /// No dependency has a security advisory.
+    Advisories,
+    /// Each release works beside the present version.
+    Beside,
+    /// The tests of the store on MySQL 8.0.
+    OldestMysql,
+    /// The tests of the store on MariaDB 10.6.
+    OldestMariadb,
+    /// The tests that are in neither the short nor the long suite.
+    SlowTests,
+}
+
+enum Outcome {
+    Passed,
+    Failed(anyhow::Error),
+    /// This machine lacks something.
+    NotRun(String),
+}
+
+/// Runs the checks, also after one has failed, and lists their outcomes.
+pub(crate) fn run_checks(options: &Options) -> ExitCode {
+    let are_named = !options.checks.is_empty();
+    let checks = if are_named {
+        &options.checks
+    } else {
+        Check::value_variants()
+    };
+    let mut lines = Vec::new();
+    let mut code = ExitCode::SUCCESS;
+    for check in checks {
+        let name = check.name();
+        announce(&name);
+        let started = Instant::now();
+        let outcome = check.outcome();
+        let seconds = started.elapsed().as_secs();
+        lines.push(match &outcome {
+            Outcome::Passed => format!("  passed {name} in {seconds} s"),
+            Outcome::Failed(error) => format!("  FAILED {name}: {error:#}"),
+            Outcome::NotRun(reason) => format!(" NOT RUN {name}: {reason}"),
+        });
+        match outcome {
+            Outcome::Failed(_) => code = ExitCode::FAILURE,
+            Outcome::NotRun(_) if are_named => code = ExitCode::FAILURE,
+            Outcome::NotRun(_) | Outcome::Passed => {}
+        }
+    }
+    announce("summary");
+    eprintln!("{}", lines.join("\n"));
+    code
+}
+
+impl Check {
+    fn name(self) -> String {
+        let value = self.to_possible_value().expect("no check is skipped");
+        value.get_name().to_owned()
+    }
+
+    fn outcome(self) -> Outcome {
+        match self {
+            Self::Features => features::check().into(),
+            Self::OldestRust => build_with_oldest_rust(),
+            Self::Advisories => check_advisories(),
+            Self::Beside => release::run_beside(&release::Beside::default()).into(),
+            Self::OldestMysql => test_store_on("mysql:8.0"),
+            Self::OldestMariadb => test_store_on("mariadb:10.6"),
+            Self::SlowTests => run(xtask(&["test", "--"]).args(test::slow_tests())).into(),
+        }
+    }
+}
+
+impl From<anyhow::Result<()>> for Outcome {
+    fn from(result: anyhow::Result<()>) -> Self {
+        result.map_or_else(Self::Failed, |()| Self::Passed)
+    }
+}
+
+fn build_with_oldest_rust() -> Outcome {
+    let old_cargo = || {
+        let mut rustup = Command::new("rustup");
+        rustup
+            .args(["run", OLDEST_RUST, "cargo"])
+            .current_dir(root());
+        rustup
+    };
+    if !succeeds(old_cargo().arg("--version"), Duration::from_secs(30)) {
+        return Outcome::NotRun(format!(
+            "it needs `rustup toolchain install {OLDEST_RUST} --profile minimal`"
+        ));
+    }
+    let features = "--features=cli,metrics,sim";
+    run(old_cargo().args(["build", "--locked", "-p", "redlock", features])).into()
+}
+
+fn check_advisories() -> Outcome {
+    let mut git = Command::new("git");
+    git.args(["ls-remote", ADVISORIES, "HEAD"]);
+    if !succeeds(git.env("GIT_TERMINAL_PROMPT", "0"), Duration::from_secs(30)) {
+        return Outcome::NotRun(format!("{ADVISORIES} cannot be reached"));
+    }
+    let check = |python: std::path::PathBuf| {
+        let mut deny = Command::new(python.with_file_name("cargo-deny"));
+        run(deny.args(["check", "advisories"]).current_dir(root()))
+    };
+    python::environment().and_then(check).into()
+}
+
+fn test_store_on(image: &'static str) -> Outcome {
+    if !containers::has_or_pulls(image) {
+        return Outcome::NotRun(format!(
+            "no container engine has or can pull the image {image}"
+        ));
+    }
+    let mut tests = xtask(&["test", "--", "--filterset", test::OF_THE_STORE]);
+    let servers = SharedServers::start(&[Kind::sql_from(image)], &mut tests);
+    servers.and_then(|_running| run(&mut tests)).into()
+}
+
+fn xtask(arguments: &[&str]) -> Command {
+    let mut command = cargo(&["xtask"]);
+    command.args(arguments);
+    command
+}

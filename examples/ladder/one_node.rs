@@ -3,7 +3,7 @@
 
 use anyhow::{Context as _, bail};
 use redlock::{LockError, Redlock, RestartGuard};
-use testkit::{RedisServer, Restart, eventually};
+use testkit::{RedisServer, Restart, eventually_within};
 
 use super::lock::acquire;
 use super::set_nx_px::CompareAndDelete;
@@ -50,7 +50,7 @@ async fn on_three(world: &World) -> anyhow::Result<Seen> {
         let guard = holder.lock(key.as_str()).await?;
         // `lock` returns after two nodes have answered.
         for node in world.nodes() {
-            eventually(LONG, async || !node.keys(&key).await.is_empty()).await;
+            eventually_within(LONG, async || !node.keys(&key).await.is_empty()).await;
         }
         world.nodes()[trial % world.nodes().len()]
             .restart(Restart::Empty)

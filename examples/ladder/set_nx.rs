@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use redis::cmd;
-use testkit::eventually;
+use testkit::eventually_within;
 
 use super::client::{Before, Client, Died, Phase};
 use super::lock::{Lock, acquire, millis};
@@ -108,7 +108,7 @@ async fn locked_for_ever(
         return Ok(acquire(lock, &mut other, &key, LONG).await?.is_none());
     }
     let other = tokio::sync::Mutex::new(other);
-    eventually(LONG, || async {
+    eventually_within(LONG, || async {
         matches!(
             acquire(lock, &mut *other.lock().await, &key, LONG).await,
             Ok(Some(_))

@@ -1,9 +1,8 @@
 //! Three candidates, each a process: the leaders are killed, one after the other.
 
 use std::process::Stdio;
-use std::time::Duration;
 
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -51,9 +50,7 @@ async fn elected(
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), reading)
-        .await
-        .unwrap();
+    tokio::time::timeout(PATIENCE, reading).await.unwrap();
     leader.unwrap()
 }
 
@@ -84,7 +81,7 @@ async fn when_a_leader_is_killed_the_next_one_leads_and_the_others_are_told() {
 /// Reads up to the next line that begins with `start`.
 async fn said(lines: &mut UnboundedReceiver<(&'static str, String)>, start: &str) {
     let reading = async { while !lines.recv().await.unwrap().1.starts_with(start) {} };
-    let within_a_minute = tokio::time::timeout(Duration::from_secs(60), reading);
+    let within_a_minute = tokio::time::timeout(PATIENCE, reading);
     within_a_minute.await.expect(start);
 }
 

@@ -5,12 +5,10 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use testkit::documents::Document;
-use testkit::{Mode, Port, Proxy, RedisServer, eventually};
+use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, eventually};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
-
-const LIMIT: Duration = Duration::from_secs(30);
 
 struct Service {
     process: Child,
@@ -36,10 +34,7 @@ impl Service {
             .stdout(Stdio::piped())
             .kill_on_drop(true);
         let process = command.spawn().unwrap();
-        eventually(LIMIT, async || {
-            TcpStream::connect(port.addr()).await.is_ok()
-        })
-        .await;
+        eventually(async || TcpStream::connect(port.addr()).await.is_ok()).await;
         let service = Self {
             process,
             port,
@@ -62,7 +57,7 @@ impl Service {
     }
 
     async fn until(&self, request: &str, status: u16) {
-        eventually(LIMIT, async || self.send(request).await.0 == status).await;
+        eventually(async || self.send(request).await.0 == status).await;
     }
 
     fn terminate(&self) {
@@ -71,7 +66,7 @@ impl Service {
     }
 
     async fn ended(self) -> Output {
-        let ending = tokio::time::timeout(LIMIT, self.process.wait_with_output());
+        let ending = tokio::time::timeout(PATIENCE, self.process.wait_with_output());
         ending.await.unwrap().unwrap()
     }
 }
@@ -107,9 +102,9 @@ async fn sigterm_lets_a_request_finish_and_leaves_no_key() {
     let server = RedisServer::start().await.unwrap();
     let service = Service::start(&server).await;
     let exists = async |key| !server.keys(key).await.is_empty();
-    eventually(LIMIT, || exists("leader")).await;
+    eventually(|| exists("leader")).await;
     let terminating = async {
-        eventually(LIMIT, || exists("redlock:fence:{order:1}")).await;
+        eventually(|| exists("redlock:fence:{order:1}")).await;
         service.terminate();
     };
     let (paid, ()) = tokio::join!(service.send("POST /orders/1/pay"), terminating);

@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 use redlock::{Redlock, RestartGuard};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 use tokio::process::{Child, Command};
 
 use crate::support::SECOND;
@@ -56,14 +56,14 @@ pub(crate) fn script(servers: &[RedisServer], options: &[&str], script: &str) ->
 }
 
 pub(crate) async fn output(mut command: Command) -> Output {
-    tokio::time::timeout(60 * SECOND, command.output())
+    tokio::time::timeout(PATIENCE, command.output())
         .await
         .expect("it ends within a minute")
         .unwrap()
 }
 
 pub(crate) async fn ended(child: Child) -> Output {
-    tokio::time::timeout(60 * SECOND, child.wait_with_output())
+    tokio::time::timeout(PATIENCE, child.wait_with_output())
         .await
         .expect("it ends within a minute")
         .unwrap()
@@ -136,10 +136,7 @@ impl Notes {
 
     /// Waits until the file has this many lines.
     pub(crate) async fn lines(&self, name: &str, count: usize) -> Vec<String> {
-        eventually(30 * SECOND, || async {
-            self.read(name).lines().count() >= count
-        })
-        .await;
+        eventually(|| async { self.read(name).lines().count() >= count }).await;
         self.read(name).lines().map(str::to_owned).collect()
     }
 }

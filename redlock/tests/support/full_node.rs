@@ -27,7 +27,7 @@ pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
     let readers = command(server, &["GET", "catalog"]).await;
     assert_eq!(readers.text().unwrap().lines().count(), 3, "{readers:?}");
     let start = Instant::now();
-    testkit::eventually(10 * SECOND, async || start.elapsed() > ttl).await;
+    testkit::eventually(async || start.elapsed() > ttl).await;
     assert!(writer.is_valid() && staying.is_valid());
 
     writer.release().await.unwrap();

@@ -162,7 +162,7 @@ impl Jobs {
     }
 
     async fn wait_for(&self, what: &str, condition: impl AsyncFn() -> bool) {
-        let waiting = tokio::time::timeout(40 * SECOND, eventually(60 * SECOND, || condition()));
+        let waiting = tokio::time::timeout(40 * SECOND, eventually(|| condition()));
         let is_met = waiting.await.is_ok();
         let screen = self.notes.read("screen");
         assert!(is_met, "no `{what}`; log: {:?}\n{screen}", self.log());

@@ -1,10 +1,15 @@
 //! Lock managers for tests, and what they report.
 
+use std::time::Duration;
+
 use redlock::{Builder, Cause, Guard, LockError, NodeFailure, Redlock, RestartGuard};
 use testkit::RedisServer;
 use tokio::task::JoinSet;
 
 use crate::support::{SECOND, millis};
+
+/// A ttl far above [`testkit::PATIENCE`]. If a key with this ttl is gone, a release has deleted it.
+pub(crate) const LONG_TTL: Duration = Duration::from_secs(600);
 
 /// A builder without nodes and restart guard. The node timeout is long, because tests
 /// share the processor.
@@ -74,7 +79,12 @@ pub(crate) async fn connected(servers: &[RedisServer]) -> Redlock {
     warmed_up(over(servers)).await
 }
 
-/// The same with the default node timeout, for tests that measure time or need the timeout.
+/// The same with leases of [`LONG_TTL`], which neither expire nor get a renewal during a test.
+pub(crate) async fn long_lived(servers: &[RedisServer]) -> Redlock {
+    warmed_up(over(servers).ttl(LONG_TTL).max_ttl(LONG_TTL)).await
+}
+
+/// A connected manager with the default node timeout, for tests that need the timeout.
 pub(crate) async fn impatient(servers: &[RedisServer]) -> Redlock {
     warmed_up(over(servers).node_timeout(millis(50))).await
 }
@@ -87,7 +97,7 @@ async fn warmed_up(builder: Builder) -> Redlock {
 
 /// Waits until every node answers.
 pub(crate) async fn warm_up(redlock: &Redlock) {
-    testkit::eventually(5 * SECOND, || async {
+    testkit::eventually(|| async {
         let inspection = redlock.inspect("warm-up").await;
         inspection
             .nodes

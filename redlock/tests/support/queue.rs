@@ -1,9 +1,9 @@
 //! Tasks that wait in the queue of one manager.
 
 use redlock::{Guard, LockError, Redlock};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, lock_keys};
+use crate::support::lock_keys;
 
 /// The lock value of `resource`, which must be the same on every node that has it.
 pub(crate) async fn holder(redlock: &Redlock, resource: &str) -> Vec<u8> {
@@ -17,9 +17,10 @@ pub(crate) async fn holder(redlock: &Redlock, resource: &str) -> Vec<u8> {
     values.into_iter().next().unwrap()
 }
 
+/// Checks that `redlock` has released all keys. Its leases must be too long to expire meanwhile.
 pub(crate) async fn assert_free(redlock: &Redlock, servers: &[RedisServer]) {
-    assert!(redlock.close(5 * SECOND).await);
-    testkit::eventually(5 * SECOND, || async { lock_keys(servers).await.is_empty() }).await;
+    assert!(redlock.close(PATIENCE).await);
+    testkit::eventually(|| async { lock_keys(servers).await.is_empty() }).await;
 }
 
 /// Locks `resource` in a new task, and lets it join the queue.

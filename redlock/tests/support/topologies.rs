@@ -1,7 +1,7 @@
 //! Sentinels and clusters for tests.
 
 use rcgen::IsCa;
-use testkit::{Port, RedisCluster, RedisServer, Sentinel, eventually};
+use testkit::{Port, RedisCluster, RedisServer, Sentinel, eventually_within};
 
 use crate::support::tls::{Certificate, TlsServer};
 use crate::support::users::{rules_of_the_guide, user};
@@ -9,7 +9,7 @@ use crate::support::{SECOND, command};
 
 /// Lets `sentinel` promote `replica`, and returns when that is a primary.
 pub(crate) async fn fail_over(sentinel: &Sentinel, replica: &RedisServer) {
-    eventually(90 * SECOND, || sentinel.begins_failover()).await;
+    eventually_within(90 * SECOND, || sentinel.begins_failover()).await;
     until_replication_shows(replica, "role:master").await;
 }
 
@@ -32,7 +32,7 @@ pub(crate) async fn primary_and_replica() -> [RedisServer; 2] {
 
 /// Waits for `line` in `INFO replication`. A Sentinel may close the connection meanwhile.
 pub(crate) async fn until_replication_shows(server: &RedisServer, line: &str) {
-    eventually(90 * SECOND, || async {
+    eventually_within(90 * SECOND, || async {
         let info = server.command(&["INFO", "replication"]).await;
         info.is_ok_and(|info| info.text().unwrap().contains(line))
     })

@@ -3,17 +3,16 @@
 mod mistakes;
 mod sale;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
-use testkit::{SqlServer, eventually};
+use testkit::{SqlServer, eventually_within};
 use tokio_util::task::AbortOnDropHandle;
 
 use self::sale::Sale;
 use crate::support::cluster::{self, Cluster, ELECTION, Kind};
 use crate::support::program::Service;
 use crate::support::service::Client;
-use crate::support::shop::SOON;
 
 #[derive(Debug, Clone, Copy)]
 enum Fault {
@@ -72,7 +71,7 @@ async fn the_sale_goes_on(kind: Kind, faults: &[Fault]) -> Cluster {
 async fn until_unused(server: &SqlServer) {
     let sessions = "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = 'stock'";
     let is_unused = async || server.query("", sessions).await.unwrap().len() <= 2;
-    eventually(ELECTION, is_unused).await;
+    eventually_within(ELECTION, is_unused).await;
 }
 
 async fn newest_entry(server: &SqlServer) -> Vec<testkit::Row> {
@@ -88,7 +87,7 @@ async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
     let client = Client::new(service.url());
     client.until_readyz_contains(r#""status":"ready""#).await;
     let writable = async || service.figure("stock_database_writable").await;
-    eventually(ELECTION, async || writable().await == 1.0).await;
+    eventually_within(ELECTION, async || writable().await == 1.0).await;
     for other in &servers[1..] {
         other.pause().await.unwrap();
     }
@@ -102,7 +101,7 @@ async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
     let response = client.until_readyz_contains("commits do not finish").await;
     assert_eq!(response.ok()["status"], "degraded");
     // This is far less than the minute after which an idle instance would notice it.
-    eventually(SOON / 3, async || writable().await == 0.0).await;
+    eventually_within(Duration::from_secs(20), async || writable().await == 0.0).await;
     // The alert for rejected writes needs a host that is up.
     let up = format!(r#"stock_database_up{{host="{}"}}"#, servers[0].addr());
     assert_eq!(service.figure(&up).await, 1.0);
@@ -135,10 +134,10 @@ mod system {
         assert_eq!(client.get("/readyz").await.status, 503);
         let [former, present] = [0, 1].map(|host| cluster.servers[host].addr());
         let both = format!("{former} and {present} both take writes");
-        eventually(ELECTION, async || service.log().contains(&both)).await;
+        eventually_within(ELECTION, async || service.log().contains(&both)).await;
 
         cluster::run(&cluster.servers[0], "SET GLOBAL read_only = ON").await;
-        eventually(ELECTION, async || add().await.status == 200).await;
+        eventually_within(ELECTION, async || add().await.status == 200).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]

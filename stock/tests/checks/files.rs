@@ -69,7 +69,7 @@ pub(crate) async fn a_stock_take_during_a_sale(shop: &Shop, lag: Duration) {
     );
     let right = [[8, 8], [8, 8], [7, 5], [10, 8], [12, 12], [8, 8]];
     if !lag.is_zero() {
-        testkit::eventually(lag, async || shown().await == right).await;
+        testkit::eventually_within(lag, async || shown().await == right).await;
     }
     assert_eq!(shown().await, right);
 }

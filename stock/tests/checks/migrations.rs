@@ -5,7 +5,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, SqliteConnection};
 use tempfile::TempDir;
-use testkit::{Child, SqlDatabase, StockServer, eventually};
+use testkit::{Child, SqlDatabase, StockServer, eventually_within};
 
 use crate::support::backends::migrated;
 use crate::support::program::{STOCK, Service};
@@ -184,6 +184,6 @@ impl<'a> Gate<'a> {
             let sessions = self.database.query(&sql).await;
             sessions.is_ok_and(|sessions| !sessions.is_empty())
         };
-        eventually(LONG, runs).await;
+        eventually_within(LONG, runs).await;
     }
 }

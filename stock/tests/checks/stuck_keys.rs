@@ -9,7 +9,7 @@ use testkit::{SqlDatabase, eventually};
 use tokio::task::JoinHandle;
 
 use crate::support::service::{Answer, Client};
-use crate::support::shop::{SOON, Shop, figure};
+use crate::support::shop::{Shop, figure};
 
 /// The body of a lock of one unit. All variants belong to one product.
 fn cart(variant: u64, customer: &str) -> Value {
@@ -52,7 +52,7 @@ async fn only_requests_with_its_keys_wait(database: SqlDatabase, repository: &st
     let conflicts = format!(r#"stock_conflicts_total{{repository="{repository}"}}"#);
     let guests_cart = json!({"replace": true, "lines": [{"variant_id": 2, "quantity": 1}]});
     let mut waiting = vec![lock(client, "same-customer", cart(2, "ann"))];
-    eventually(SOON, async || figure(client, &conflicts).await > 0.0).await;
+    eventually(async || figure(client, &conflicts).await > 0.0).await;
     waiting.push(lock(client, "first", guests_cart));
     let same_id = with(cart(2, "bob"), "request_id", "cut-off");
     waiting.push(lock(client, "same-id", same_id));

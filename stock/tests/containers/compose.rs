@@ -22,8 +22,6 @@ const TOKEN: &str = "for-a-machine-of-ones-own";
 /// The token that Prometheus sends.
 const MONITOR_TOKEN: &str = include_str!("../../../config/token");
 
-const SOON: Duration = Duration::from_secs(60);
-
 /// The containers, network, volumes and image of a test. A shell removes them when this value is dropped or the process
 /// ends, even if it is killed.
 struct Project {
@@ -348,7 +346,7 @@ impl Instance {
 
     /// Waits until the path has this answer.
     async fn until_get_returns(&self, path: &str, expected: &Value) {
-        eventually(SOON, async || {
+        eventually(async || {
             let (status, text) = self.ask(Method::GET, path, None).await;
             status == 200 && serde_json::from_str::<Value>(&text).unwrap() == *expected
         })
@@ -371,7 +369,7 @@ async fn compose_brings_up_a_system_that_works() {
             tokio::time::sleep(Duration::from_millis(500)).await;
             project.docker(&health).await == "healthy"
         };
-        eventually(SOON, is_healthy).await;
+        eventually(is_healthy).await;
     }
     let (first, second) = (
         project.client("stock-1").await,
@@ -387,7 +385,7 @@ async fn compose_brings_up_a_system_that_works() {
         let nodes = room["nodes"].as_array().unwrap().clone();
         nodes.len() == 5 && nodes.iter().all(|node| node["state"] == "up")
     };
-    eventually(SOON, async || five_up(first.get("/v1/room").await).await).await;
+    eventually(async || five_up(first.get("/v1/room").await).await).await;
     let ready = json!({"status": "ready", "database": "up", "voting": 5, "quorum": 3});
     second.until_get_returns("/readyz", &ready).await;
     let stranger = http_client()
@@ -425,7 +423,7 @@ async fn compose_brings_up_a_system_that_works() {
     assert_eq!(second.get("/v1/stocks/1/0").await["locked_stock"], 3);
 
     // Both instances meet the record at once, so one of them sends its requests to the other.
-    eventually(SOON, async || {
+    eventually(async || {
         let too_many = || Some(json!({"quantity": 99, "request_id": "too-many"}));
         let path = "/v1/stocks/1/0/lock";
         // A burst makes the record busy, however slow the machine is.
@@ -468,7 +466,7 @@ async fn assert_own_token_turns_public_ones_off(project: &Project, variable: &st
     up.env(variable, format!("{scope}{OWN_TOKEN}"));
     project.run(up).await;
     let instance = project.client("stock-1").await;
-    eventually(SOON, async || instance.scrape(OWN_TOKEN).await == Some(200)).await;
+    eventually(async || instance.scrape(OWN_TOKEN).await == Some(200)).await;
     for public in [TOKEN, MONITOR_TOKEN] {
         assert_eq!(
             instance.scrape(public).await,

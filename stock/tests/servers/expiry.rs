@@ -17,8 +17,6 @@ use crate::support::expiry::{expired, hold, over};
 use crate::support::program::Service;
 use crate::support::records::{explained, make, quantity};
 
-const SOON: Duration = Duration::from_secs(20);
-
 /// A named lock in the database decides which instance has the turn. It is free when the instance ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_instance_has_the_turn() {
@@ -33,7 +31,7 @@ async fn one_instance_has_the_turn() {
         } else {
             drop(turn);
         }
-        eventually(SOON, async || expiry.pass().await.unwrap().is_some()).await;
+        eventually(async || expiry.pass().await.unwrap().is_some()).await;
     }
 }
 
@@ -62,7 +60,7 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
                 .await
                 > elsewhere
         };
-        eventually(SOON, more).await;
+        eventually(more).await;
     }
     let levels = backend.row_lock().get(key).await.unwrap().levels;
     assert_eq!(
@@ -71,16 +69,13 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
         "an instance has unlocked them out of turn"
     );
     turn.end().await;
-    eventually(SOON, async || {
-        backend.row_lock().get(key).await.unwrap().levels.locked() == 0
-    })
-    .await;
+    eventually(async || backend.row_lock().get(key).await.unwrap().levels.locked() == 0).await;
     let ended = async || {
         let figure = "stock_swept_holds_total{outcome=\"expired\"}";
         services[0].figure(figure).await + services[1].figure(figure).await
     };
     // Services count a hold when they get the answer to COMMIT. Other sessions may see the change earlier.
-    eventually(SOON, async || ended().await >= 20.0).await;
+    eventually(async || ended().await >= 20.0).await;
     assert_eq!(
         (
             ended().await,
@@ -125,10 +120,7 @@ async fn expired_holds_end_without_lock_nodes() {
         hold(backend.row_lock().as_ref(), key).await;
         expired(&backend, 1).await;
         let _service = Service::start(&settings).await;
-        eventually(SOON, async || {
-            backend.row_lock().get(key).await.unwrap().levels.locked() == 0
-        })
-        .await;
+        eventually(async || backend.row_lock().get(key).await.unwrap().levels.locked() == 0).await;
     }
 }
 
@@ -176,10 +168,7 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
         }
     }
     // Unpaid units are available again.
-    eventually(SOON, || async {
-        repository.get(key).await.unwrap().levels.locked() == 0
-    })
-    .await;
+    eventually(|| async { repository.get(key).await.unwrap().levels.locked() == 0 }).await;
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
     let levels = explained(backend.store.as_ref(), key).await.record.levels;
     assert_eq!(

@@ -4,11 +4,11 @@ use stock::redis_address::RedisAddress;
 use stock::settings::RepositoryKind;
 use stock::store::PageSize;
 use stock::{Inventory, NewRecord, RecordName, Selection, cache};
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
 use crate::support::backends::{Backend, sim_locks};
-use crate::support::cache::{SOON, settings};
+use crate::support::cache::settings;
 use crate::support::inventory::open;
 
 fn address(redis: &RedisServer) -> RedisAddress {
@@ -19,7 +19,14 @@ fn address(redis: &RedisServer) -> RedisAddress {
 async fn cached(backend: &Backend, redis: &RedisServer) -> Inventory {
     let builder = Inventory::builder(&backend.url).cache(address(redis));
     let inventory = builder.open().await.unwrap();
-    assert!(inventory.instance().cache().unwrap().connected(SOON).await);
+    assert!(
+        inventory
+            .instance()
+            .cache()
+            .unwrap()
+            .connected(PATIENCE)
+            .await
+    );
     inventory
 }
 
@@ -51,10 +58,7 @@ async fn the_shared_cache_keeps_large_ids() {
     let selection = Selection::sku("SNOWFLAKE");
     let stored = writer.list(&selection, None, PageSize::default());
     let stored = stored.await.unwrap().items[0].item;
-    eventually(SOON, async || {
-        reader.get(stored.key).await.unwrap() == stored
-    })
-    .await;
+    eventually(async || reader.get(stored.key).await.unwrap() == stored).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,7 +78,7 @@ async fn clearing_the_cache_forgets_the_skus_of_a_restored_database() {
         .await;
     assert_eq!(variant().await, 1, "the binding is cached");
     cache::clear(&address(&redis)).await.unwrap();
-    eventually(SOON, async || variant().await == 2).await;
+    eventually(async || variant().await == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,11 +98,7 @@ async fn a_list_reads_about_a_page() {
     // The feed reads the log entries of the new records in the background, and those rows would count too.
     let caught_up = "SELECT 1 FROM stock_feed
         WHERE name = 'head' AND SUBSTRING_INDEX(numbers, ',', 1) = (SELECT MAX(id) FROM product_stock_logs)";
-    let patience = std::time::Duration::from_secs(60);
-    eventually(patience, async || {
-        !backend.by_hand(caught_up).await.is_empty()
-    })
-    .await;
+    eventually(async || !backend.by_hand(caught_up).await.is_empty()).await;
     let rows_read = async || {
         let status = "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'ROWS_READ'";
         backend.by_hand(status).await[0].unwrap()
@@ -146,7 +146,7 @@ async fn a_sku_that_becomes_a_former_one_meanwhile_is_not_given_away() {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()
             AND (info LIKE 'INSERT INTO stock_skus%' OR info LIKE 'UPDATE stock_skus%')";
         let both_wait = async || backend.by_hand(waiting).await == [Some(2)];
-        testkit::eventually(std::time::Duration::from_secs(30), both_wait).await;
+        testkit::eventually(both_wait).await;
         rival.execute("COMMIT").await.unwrap();
     };
     let (created, renamed, ()) = tokio::join!(

@@ -8,10 +8,10 @@ use stock::operation::{Operation, StockKey};
 use stock::order::{OrderLine, OrderRequest, Verb};
 use stock::repository::{Level, Read, StockRepository};
 use stock::request::Change;
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON, Watched};
+use crate::support::cache::{Instance, Watched};
 use crate::support::inventory::open;
 use crate::support::records::{fresh_order, lock, make, make_in_warehouses, quantity};
 
@@ -21,7 +21,7 @@ async fn without_a_redis_there_is_this_process_for_a_moment() {
     let first = Instance::new(
         &backend,
         &Settings {
-            blind: SOON,
+            blind: PATIENCE,
             ..Settings::default()
         },
     );
@@ -36,10 +36,7 @@ async fn without_a_redis_there_is_this_process_for_a_moment() {
             level: Level::Local
         }
     );
-    eventually(SOON, || async {
-        second.read(key).await.record.version == 1
-    })
-    .await;
+    eventually(|| async { second.read(key).await.record.version == 1 }).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,7 +47,7 @@ async fn a_created_record_is_found_while_an_older_read_is_under_way() {
     slow.close();
     let cache = inventory.instance().cache().unwrap().over(slow.clone());
     let older = tokio::spawn(async move { cache.get(key).await });
-    eventually(SOON, async || slow.reads() == 1).await;
+    eventually(async || slow.reads() == 1).await;
 
     let created = inventory.create(RecordName::variant(1), 5).await.unwrap();
     let (found, ()) =

@@ -10,7 +10,7 @@ use stock::repository::StockRepository;
 use stock::request::{Change, Request, RequestId};
 use stock::settings::Settings;
 use stock::store::PageSize;
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::expiry::{expired, hold, over};
@@ -109,15 +109,12 @@ async fn an_instance_removes_old_log_entries_and_closed_holds_by_itself() {
     settings.retention = Some(Duration::ZERO);
     let instance = Instance::open(&settings, Mode::Service).await.unwrap();
     let ids = [id];
-    eventually(Duration::from_secs(5), async || {
-        backend.store.find_requests(&ids).await.unwrap().is_empty()
-    })
-    .await;
+    eventually(async || backend.store.find_requests(&ids).await.unwrap().is_empty()).await;
     assert_eq!(
         records::explained(backend.store.as_ref(), key)
             .await
             .pruned_version,
         1
     );
-    instance.close(Duration::from_secs(5)).await;
+    instance.close(PATIENCE).await;
 }

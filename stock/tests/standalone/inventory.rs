@@ -79,7 +79,7 @@ async fn a_dropped_inventory_leaves_no_task_with_its_database() {
     let inventory = open(&backend).await;
     let store = Arc::downgrade(inventory.instance().store());
     drop((inventory.clone(), inventory));
-    eventually(Duration::from_secs(20), async || store.upgrade().is_none()).await;
+    eventually(async || store.upgrade().is_none()).await;
 }
 
 #[tokio::test]

@@ -46,10 +46,7 @@ impl Browser {
             .stderr(Stdio::null());
         let driver = Process::spawn(&mut command).expect("chromium-driver is installed");
         let address = (Ipv4Addr::LOCALHOST, port.number());
-        testkit::eventually(Duration::from_secs(20), async || {
-            tokio::net::TcpStream::connect(address).await.is_ok()
-        })
-        .await;
+        testkit::eventually(async || tokio::net::TcpStream::connect(address).await.is_ok()).await;
         let arguments = [
             "--headless=new".to_owned(),
             // As root and in containers, the sandbox does not work.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
-use testkit::eventually;
+use testkit::eventually_within;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::sleep;
 
@@ -102,7 +102,7 @@ impl Buyers {
     pub(crate) async fn until_served(&self, requests: usize, within: Duration) {
         let served = || self.tally.lock().unwrap().successes.len();
         let goal = served() + requests;
-        eventually(within, async || {
+        eventually_within(within, async || {
             let has_failed = self.tasks.iter().any(JoinHandle::is_finished);
             assert!(!has_failed, "a buyer has failed");
             served() >= goal

@@ -20,9 +20,6 @@ use tokio::sync::Semaphore;
 use crate::support::backends::Backend;
 use crate::support::records::{make, quantity};
 
-/// Time limit for messages on a busy machine.
-pub(crate) const SOON: Duration = Duration::from_secs(20);
-
 /// A repository that counts reads, and can delay their answers at a gate.
 #[derive(Debug)]
 pub(crate) struct Watched {
@@ -153,7 +150,7 @@ impl Instance {
     pub(crate) async fn hears(&self) {
         let key = make(&self.cached, 1).await;
         let blind = Settings::default().blind;
-        eventually(SOON, || async {
+        eventually(|| async {
             self.cached.read(key).await.unwrap();
             tokio::time::sleep(blind + Duration::from_millis(50)).await;
             self.read(key).await.level == Level::Local

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use testkit::documents::Document;
-use testkit::{SqlBuilder, SqlServer, eventually};
+use testkit::{SqlBuilder, SqlServer, eventually_within};
 
 /// Elections and state transfers take long on a busy machine.
 pub(crate) const ELECTION: Duration = Duration::from_secs(150);
@@ -45,7 +45,7 @@ impl Cluster {
         for server in &cluster.servers {
             let url = url([server]);
             let can_log_in = async || MySqlConnection::connect(&url).await.is_ok();
-            eventually(ELECTION, can_log_in).await;
+            eventually_within(ELECTION, can_log_in).await;
         }
         cluster
     }
@@ -93,7 +93,7 @@ impl Cluster {
         run(server, &recipe(start)).await;
         let online = "SELECT 1 FROM performance_schema.replication_group_members
             WHERE MEMBER_ID = @@server_uuid AND MEMBER_STATE = 'ONLINE'";
-        eventually(ELECTION, async || finds(server, online).await).await;
+        eventually_within(ELECTION, async || finds(server, online).await).await;
     }
 
     async fn pair() -> Self {
@@ -121,7 +121,7 @@ impl Cluster {
             let replica = &self.servers[1];
             run(replica, &recipe("-- failover, step 1")).await;
             let is_applied = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE '%has read all relay log%'";
-            eventually(ELECTION, async || finds(replica, is_applied).await).await;
+            eventually_within(ELECTION, async || finds(replica, is_applied).await).await;
             run(replica, &recipe("-- failover, step 2")).await;
         }
         let began = Instant::now();
@@ -138,7 +138,7 @@ impl Cluster {
     pub(crate) async fn take_back(&self, returned: usize) {
         let server = &self.servers[returned];
         match self.kind {
-            Kind::Galera => eventually(ELECTION, async || commits(server).await).await,
+            Kind::Galera => eventually_within(ELECTION, async || commits(server).await).await,
             Kind::Group => {
                 run(
                     server,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
-use testkit::eventually;
+use testkit::eventually_within;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -62,7 +62,7 @@ impl Consumer {
     }
 
     pub(crate) async fn until_received(&self, changes: usize, within: Duration) {
-        eventually(within, async || {
+        eventually_within(within, async || {
             assert!(!self.task.is_finished(), "the consumer has failed");
             self.received.lock().unwrap().changes.len() >= changes
         })

@@ -1,7 +1,6 @@
 //! A service whose control room a browser can open.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde_json::Value;
 use stock::instance::{Instance, Mode};
@@ -11,8 +10,6 @@ use stock::settings::{Settings, Tokens};
 use tempfile::TempDir;
 
 use crate::support::http::http_client;
-
-pub(crate) const SOON: Duration = Duration::from_secs(15);
 
 pub(crate) const DESKTOP: (u32, u32) = (1440, 1000);
 

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 use std::process::Command;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -10,8 +9,6 @@ use testkit::{Port, Process, RedisServer, eventually};
 
 use crate::support::http::http_client;
 use crate::support::program::Service;
-
-const START: Duration = Duration::from_secs(30);
 
 /// An instance that keeps its port when it is started again. It is killed when dropped.
 pub(crate) struct Instance {
@@ -42,7 +39,7 @@ async fn ready_service(port: &Port, settings: &[(&str, String)]) -> Service {
     let mut all = vec![("STOCK_BIND", &*bind)];
     all.extend(settings.iter().map(|(name, value)| (*name, &**value)));
     let service = Service::start(&all).await;
-    eventually(START, async || service.get("/readyz").await.status() == 200).await;
+    eventually(async || service.get("/readyz").await.status() == 200).await;
     service
 }
 
@@ -105,7 +102,7 @@ impl Balancer {
                 .count()
                 == instances
         };
-        eventually(START, is_ready).await;
+        eventually(is_ready).await;
     }
 }
 

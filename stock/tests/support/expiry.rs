@@ -13,8 +13,6 @@ use testkit::eventually;
 use crate::support::backends::Backend;
 use crate::support::records::{fresh_order, quantity, seconds};
 
-const SOON: Duration = Duration::from_secs(20);
-
 /// Locks two units for an order. The hold expires in a second.
 pub(crate) async fn hold(repository: &dyn StockRepository, key: StockKey) -> OrderId {
     let order = fresh_order();
@@ -28,7 +26,7 @@ pub(crate) async fn hold(repository: &dyn StockRepository, key: StockKey) -> Ord
 /// Waits until this many holds have expired.
 pub(crate) async fn expired(backend: &Backend, count: usize) {
     let size = PageSize::clamped(MAX_PAGE);
-    eventually(SOON, || async {
+    eventually(|| async {
         backend
             .store
             .expired_holds(None, size)

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use testkit::eventually;
+use testkit::{eventually, eventually_within};
 
 use crate::support::buyers::{Buyer, Buyers, Wish};
 use crate::support::service::Client;
@@ -48,7 +48,7 @@ impl Load {
             tally.failures.last().map(|it| it.at.elapsed() > quiet)
         };
         let is_over = async || is_well() == Some(true) || since.elapsed() > within;
-        eventually(within + quiet, is_over).await;
+        eventually_within(within + quiet, is_over).await;
         assert_ne!(is_well(), Some(false), "requests still fail");
     }
 
@@ -64,7 +64,7 @@ impl Load {
                 record.ok()["locked_stock"].as_u64().unwrap()
             };
             // Another instance may have an older copy for a moment.
-            eventually(Duration::from_secs(5), async || locked().await >= sold).await;
+            eventually(async || locked().await >= sold).await;
             unconfirmed += locked().await.saturating_sub(sold);
         }
         let failures = tally.failures;

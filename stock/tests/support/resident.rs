@@ -13,8 +13,6 @@ use testkit::{RedisServer, Reply, eventually};
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::service::Running;
 
-pub(crate) const SOON: Duration = Duration::from_secs(20);
-
 /// The stream of orders that the database does not have yet.
 pub(crate) const ORDERS: &str = "product_stock:resident:orders";
 
@@ -68,7 +66,7 @@ impl Drop for KeptOut {
 /// Keeps the sync tasks of this process from writing, when they are idle.
 pub(crate) async fn sync_kept_out(redis: &RedisServer) -> KeptOut {
     let is_idle = async || matches!(redis.command(&["XLEN", ORDERS]).await, Ok(Reply::Int(0)));
-    eventually(SOON, is_idle).await;
+    eventually(is_idle).await;
     fail::cfg("resident-kept-out", "return").unwrap();
     KeptOut
 }

@@ -12,7 +12,7 @@ use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
 use stock::store::Access;
-use testkit::Child;
+use testkit::{Child, PATIENCE};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -30,9 +30,6 @@ const REDIS: &str = "STOCK_SELLER_REDIS";
 const READY: &str = "seller: ready";
 
 const ANSWERED: &str = "seller: answered ";
-
-/// The time limit for each step of the process.
-const SOON: Duration = Duration::from_secs(60);
 
 /// The number of concurrent requests.
 pub(crate) const CLIENTS: usize = 8;
@@ -85,7 +82,7 @@ impl Seller {
             .env(DATABASE, &place.database)
             .env(REDIS, &place.redis);
         let child = Arc::new(Child::spawn(&mut command).unwrap());
-        child.line_after(READY, SOON).await.unwrap();
+        child.line_after(READY, PATIENCE).await.unwrap();
         let answered = AbortOnDropHandle::new(tokio::spawn(answered_by(child.clone())));
         Self { child, answered }
     }
@@ -113,7 +110,7 @@ impl Seller {
     /// Ends the sale, and returns the answered requests.
     pub(crate) async fn end(&mut self) -> Vec<RequestId> {
         self.child.close_input().await;
-        self.child.ended(SOON).await.unwrap();
+        self.child.ended(PATIENCE).await.unwrap();
         (&mut self.answered).await.unwrap()
     }
 }
@@ -159,7 +156,7 @@ async fn process() {
     }
     is_over.store(true, Ordering::SeqCst);
     clients.join_all().await;
-    resident.close(Duration::from_secs(30)).await.unwrap();
+    resident.close(PATIENCE).await.unwrap();
 }
 
 async fn buy(resident: Arc<Resident>, key: StockKey, is_over: Arc<AtomicBool>) {

@@ -131,7 +131,7 @@ impl Client {
                 .as_str()
                 .is_some_and(is_there)
         };
-        testkit::eventually(Duration::from_secs(10), looked).await;
+        testkit::eventually(looked).await;
     }
 
     pub(crate) fn new(url: &str) -> Self {

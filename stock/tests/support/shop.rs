@@ -1,7 +1,6 @@
 //! The servers and instances of a shop, and buyers who keep a record hot.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::json;
@@ -12,8 +11,6 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::support::backends::locks;
 use crate::support::program::Service;
 use crate::support::service::{Client, READY};
-
-pub(crate) const SOON: Duration = Duration::from_secs(60);
 
 /// The token of all instances.
 pub(crate) const ADMIN: &str = "for-the-warehouse";
@@ -96,7 +93,7 @@ impl Shop {
             let rows = rows.await.unwrap().into_iter();
             rows.filter_map(|mut row| row.remove(0)).collect::<Vec<_>>()
         };
-        eventually(SOON, async || keys().await.len() == count).await;
+        eventually(async || keys().await.len() == count).await;
         keys().await
     }
 
@@ -147,7 +144,7 @@ impl Shop {
     /// Waits until a transaction has reached the [gate](Self::gate).
     pub(crate) async fn until_at_gate(&self) {
         let waiting = "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND state = 'User lock'";
-        eventually(SOON, async || self.number(waiting).await == Some(1)).await;
+        eventually(async || self.number(waiting).await == Some(1)).await;
     }
 }
 
@@ -194,10 +191,7 @@ impl Pair {
         }
         let writers_buyer = Some(keep_hot(&writer.client, 3));
         let name = shop.registered(1).await.remove(0);
-        eventually(SOON, async || {
-            shop.writer().await.is_some_and(|it| it.ends_with(&name))
-        })
-        .await;
+        eventually(async || shop.writer().await.is_some_and(|it| it.ends_with(&name))).await;
         let sender = shop.instance(of_sender).await;
         Self {
             shop,
@@ -217,7 +211,7 @@ pub(crate) async fn until_forwarded(sender: &Client, variant: u64) {
             rejected.is_problem(409, "insufficient_stock");
         }
     };
-    eventually(SOON, async || {
+    eventually(async || {
         burst().await;
         let decided_here = figure(sender, BEGUN).await;
         burst().await;

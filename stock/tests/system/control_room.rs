@@ -7,9 +7,10 @@ mod views;
 
 use serde_json::{Value, json};
 use stock::instance::Mode;
+use testkit::PATIENCE;
 
 use crate::support::browser::Browser;
-use crate::support::control_room::{DESKTOP, Running, SOON, node};
+use crate::support::control_room::{DESKTOP, Running, node};
 use crate::system::control_room::stub::Stub;
 
 const PHONE: (u32, u32) = (390, 844);
@@ -35,7 +36,7 @@ async fn it_fits_on_a_phone_in_the_light_and_in_the_dark_and_goes_by_keyboard() 
     browser.page.goto(&running.url("/")).await.unwrap();
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelectorAll('#records td').length === 96",
         )
         .await;
@@ -68,7 +69,7 @@ async fn it_fits_on_a_phone_in_the_light_and_in_the_dark_and_goes_by_keyboard() 
             .unwrap();
         browser
             .becomes(
-                SOON,
+                PATIENCE,
                 &format!("document.documentElement.dataset.theme === '{theme}'"),
             )
             .await;
@@ -96,7 +97,7 @@ async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away
     let log_in = async |token: &str| {
         browser
             .becomes(
-                SOON,
+                PATIENCE,
                 "document.activeElement === document.querySelector('#token')",
             )
             .await;
@@ -112,22 +113,22 @@ async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away
     log_in("something else").await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#refused').textContent !== ''",
         )
         .await;
     log_in("open-sesame").await;
-    browser.becomes(SOON, &node(5, "up")).await;
+    browser.becomes(PATIENCE, &node(5, "up")).await;
     assert!(running.service.close().await);
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#link').classList.contains('gone')",
         )
         .await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#room').classList.contains('stale')",
         )
         .await;
@@ -162,7 +163,7 @@ async fn records_are_sorted_by_article() {
     stub.say(&format!("event: room\ndata: {room}\n\n")).await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelectorAll('#records td').length === 16",
         )
         .await;
@@ -193,13 +194,13 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
     let says = async |text: &str| {
         browser
             .becomes(
-                SOON,
+                PATIENCE,
                 &format!("document.querySelector('#link').textContent === '{text}'"),
             )
             .await;
     };
     stub.say(&event("up")).await;
-    browser.becomes(SOON, &node(2, "up")).await;
+    browser.becomes(PATIENCE, &node(2, "up")).await;
     says("live").await;
     for unreadable in [
         "data: {\"nodes\": [\n\n",
@@ -212,20 +213,20 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
         stub.say(&event("hung")).await;
         says("live").await;
         stub.say(&event("up")).await;
-        browser.becomes(SOON, &node(2, "up")).await;
+        browser.becomes(PATIENCE, &node(2, "up")).await;
     }
     // Sends an event in pieces, as networks do.
     let whole = event("down");
     let (first, second) = whole.split_at(whole.len() / 2);
     stub.say(first).await;
     stub.say(second).await;
-    browser.becomes(SOON, &node(2, "down")).await;
+    browser.becomes(PATIENCE, &node(2, "down")).await;
     // The stream ends, and the service is busy for a moment.
     stub.hang_up(503);
     says("busy, retrying").await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#room').classList.contains('stale')",
         )
         .await;
@@ -234,14 +235,14 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
     says("live").await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "!document.querySelector('#room').classList.contains('stale')",
         )
         .await;
     stub.hang_up(401);
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.activeElement === document.querySelector('#token')",
         )
         .await;
@@ -263,7 +264,10 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
     let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/docs/")).await.unwrap();
     browser
-        .becomes(SOON, "document.querySelectorAll('.opblock').length >= 10")
+        .becomes(
+            PATIENCE,
+            "document.querySelectorAll('.opblock').length >= 10",
+        )
         .await;
     browser
         .run(
@@ -273,7 +277,7 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
         .await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('.responses-wrapper')?.textContent.includes('available_stock')",
         )
         .await;

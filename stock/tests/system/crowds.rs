@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use testkit::eventually;
+use testkit::eventually_within;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -21,7 +21,7 @@ const SMALL: &str = "ulimit -n 1024; ulimit -d 524288";
 /// Docker and systemd set only the soft limit of files to 1,024.
 const USUAL: &str = "ulimit -S -n 1024; ulimit -d 524288";
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIME_LIMIT: Duration = Duration::from_secs(120);
 
 const WARNING: &str = "the limit of open files is too low for STOCK_CLIENTS";
 
@@ -45,7 +45,7 @@ async fn say(service: &Service, bytes: &[u8]) -> TcpStream {
 
 async fn assert_answers(stream: &mut TcpStream, status: &str) {
     let mut answer = vec![0; 4_096];
-    let read = timeout(PATIENCE, stream.read(&mut answer)).await;
+    let read = timeout(TIME_LIMIT, stream.read(&mut answer)).await;
     let answer = String::from_utf8_lossy(&answer[..read.unwrap().unwrap()]);
     assert_eq!(answer.split(' ').nth(1), Some(status), "{answer}");
 }
@@ -78,12 +78,12 @@ async fn outlast<'a>(limits: &str, bytes: impl Fn(usize) -> &'a [u8]) -> String 
             crowd.push(say(&service, bytes(number)).await);
         }
     };
-    let gathered = timeout(PATIENCE, gather).await;
+    let gathered = timeout(TIME_LIMIT, gather).await;
     assert!(gathered.is_ok(), "only {} could connect", crowd.len());
 
     assert_eq!(service.get("/healthz").await.status(), 200);
     let is_ready = async || service.get("/readyz").await.status() == 200;
-    eventually(PATIENCE, is_ready).await;
+    eventually_within(TIME_LIMIT, is_ready).await;
     order.write_all(ORDER.as_bytes()).await.unwrap();
     assert_answers(&mut order, "200").await;
     let has_expired = async || {
@@ -91,11 +91,11 @@ async fn outlast<'a>(limits: &str, bytes: impl Fn(usize) -> &'a [u8]) -> String 
         let holds = shop.get("/v1/orders/1/holds").await;
         holds.body["items"][0]["state"] == "expired"
     };
-    eventually(PATIENCE, has_expired).await;
+    eventually_within(TIME_LIMIT, has_expired).await;
 
     drop(crowd);
     let serves_others = async || service.get("/v1/stocks/1/0").await.status() == 200;
-    eventually(PATIENCE, serves_others).await;
+    eventually_within(TIME_LIMIT, serves_others).await;
     let log = service.log();
     assert!(!log.contains("Too many open files"), "{log}");
     log

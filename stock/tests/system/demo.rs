@@ -58,7 +58,7 @@ async fn a_database_that_dies_and_returns_is_counted_and_nothing_is_oversold() {
     let selling = demo(&["--seconds", "20"], &variables);
     let outage = async {
         let has_sold = "SELECT 1 FROM product_stock_logs WHERE action = 'reserve' LIMIT 1";
-        testkit::eventually(std::time::Duration::from_secs(60), async || {
+        testkit::eventually(async || {
             server
                 .query("test", has_sold)
                 .await

@@ -93,7 +93,7 @@ async fn alerts_and_dashboard_ask_for_figures_that_exist() {
         };
         // Prometheus itself makes this metric.
         if name != "up" {
-            eventually(Duration::from_secs(20), is_there).await;
+            eventually(is_there).await;
         }
     }
     // Prometheus' own linter demands a help text for each metric.
@@ -218,7 +218,7 @@ async fn a_lock_node_of_the_manifest_admits_only_instances_and_is_ready_when_it_
         command.envs(variables.iter().filter_map(|it| it.split_once('=')));
         command.status().await.unwrap().success()
     };
-    eventually(Duration::from_secs(60), is_ready).await;
+    eventually(is_ready).await;
 
     let mut urls = instance
         .iter()

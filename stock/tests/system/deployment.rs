@@ -89,7 +89,7 @@ async fn make_changes(urls: Vec<String>, changes: usize) {
             let operations = [add(1 + number % 5), add(1 + (number + 1) % 5)];
             let request = json!({"request_id": format!("request-{number}"), "operations": operations});
             for _ in 0..2 {
-                testkit::eventually(60 * SECOND, async || {
+                testkit::eventually(async || {
                     let url = format!("{}/v1/operations", urls[rand::random_range(0..urls.len())]);
                     let answer = http.post(url).timeout(10 * SECOND).json(&request).send().await;
                     answer.is_ok_and(|answer| answer.status() == 200)

@@ -7,7 +7,7 @@ use testkit::{Port, RedisCluster, RedisServer, SentinelGroup, SqlDatabase, event
 use crate::support::backends::Backend;
 use crate::support::buyers::{Buyer, Buyers, Wish};
 use crate::support::program::{Service, run};
-use crate::support::shop::{SENT, SOON};
+use crate::support::shop::SENT;
 
 /// Two instances, and buyers who keep variant 1 busy at both.
 struct Sale {
@@ -39,11 +39,11 @@ impl Sale {
     /// Waits until one instance is the writer, and the other one forwards to it. Returns the writer.
     async fn until_elected(&self) -> usize {
         let is_writer = async |at: usize| self.instances[at].figure("stock_is_writer").await > 0.5;
-        eventually(SOON, async || is_writer(0).await != is_writer(1).await).await;
+        eventually(async || is_writer(0).await != is_writer(1).await).await;
         let writer = usize::from(is_writer(1).await);
         let sent = async || self.instances[1 - writer].figure(SENT).await;
         let before = sent().await;
-        eventually(SOON, async || sent().await > before).await;
+        eventually(async || sent().await > before).await;
         writer
     }
 
@@ -65,7 +65,7 @@ async fn a_sale_goes_on_through_a_failover_of_sentinels_and_a_writer_is_elected_
     // The replica lacks the writer's lease if it was cut off. So an instance must win it on the new primary.
     let leases = async || group.servers[new].keys("lock:product_stock:writer:*").await;
     group.servers[new].command(&["FLUSHALL"]).await.unwrap();
-    eventually(SOON, async || !leases().await.is_empty()).await;
+    eventually(async || !leases().await.is_empty()).await;
     sale.until_elected().await;
     sale.assert_each_order_was_sold().await;
 }
@@ -94,7 +94,7 @@ async fn each_single_shard_as_the_lock_node_gets_the_url_of_its_cluster_in_the_l
     for shard in cluster.shards() {
         let service = Service::start(&[("REDLOCK_NODES", &shard.url())]).await;
         let advice = format!("write redis+cluster://{}", shard.addr());
-        eventually(SOON, async || service.log().contains(&advice)).await;
+        eventually(async || service.log().contains(&advice)).await;
     }
 }
 

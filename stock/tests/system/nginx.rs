@@ -8,14 +8,14 @@ use std::time::Duration;
 use serde_json::json;
 use tempfile::TempDir;
 use testkit::documents::Document;
-use testkit::{Port, Process, RedisServer, eventually};
+use testkit::{Port, Process, RedisServer, eventually_within};
 
 use crate::support::backends::Backend;
 use crate::support::checkout::{Checkout, Held, Payment};
 use crate::support::deployment::{Instance, settings};
 use crate::support::service::Client;
 
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIME_LIMIT: Duration = Duration::from_secs(90);
 
 /// One process, which keeps its files in its own folder.
 const MAIN: &str =
@@ -57,7 +57,7 @@ impl Nginx {
         nginx.args(["-c", "nginx.conf", "-p"]).arg(folder.path());
         let process = Process::spawn(&mut nginx).unwrap();
         let listens = async || tokio::net::TcpStream::connect(port.addr()).await.is_ok();
-        eventually(PATIENCE, listens).await;
+        eventually_within(TIME_LIMIT, listens).await;
         Self {
             _process: process,
             folder,
@@ -95,7 +95,7 @@ impl Sale {
 
     async fn until_more_is_paid(&self) {
         let goal = self.paid.load(SeqCst) + 30;
-        eventually(PATIENCE, async || self.paid.load(SeqCst) >= goal).await;
+        eventually_within(TIME_LIMIT, async || self.paid.load(SeqCst) >= goal).await;
     }
 }
 

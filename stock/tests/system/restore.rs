@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::json;
-use testkit::{SqlServer, eventually};
+use testkit::{SqlServer, eventually_within};
 
 use self::manual::Operator;
 
@@ -37,7 +37,7 @@ async fn back_up_during_a_sale(operator: &Operator) -> Range<u64> {
     };
     let sell_more = async || {
         let goal = sold.load(SeqCst) + 30;
-        eventually(Duration::from_secs(120), async || sold.load(SeqCst) >= goal).await;
+        eventually_within(Duration::from_secs(120), async || sold.load(SeqCst) >= goal).await;
         goal
     };
     let back_up = async {

@@ -12,7 +12,7 @@ use testkit::{RedisServer, eventually};
 
 use crate::servers::cache::deployments::UNUSABLE;
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON, name, settings, version_in};
+use crate::support::cache::{Instance, name, settings, version_in};
 use crate::support::program::{Service, run};
 use crate::support::records::{fresh_key, make, quantity};
 
@@ -27,10 +27,7 @@ async fn a_redis_that_hangs_delays_no_reader_for_long() {
     };
     let instance = Instance::new(&backend, &settings);
     let key = make(&instance.cached, 1_000_000).await;
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(0)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(0) }).await;
     redis.pause().await.unwrap();
 
     let mut slowest = Duration::ZERO;
@@ -55,10 +52,7 @@ async fn a_redis_that_hangs_delays_no_reader_for_long() {
     assert!(version > 20, "{version} changes in three seconds");
 
     redis.resume().await.unwrap();
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(version)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(version) }).await;
 }
 
 /// Connects before the server begins to refuse its clients.
@@ -130,7 +124,7 @@ async fn is_named_once(spoil: &[&str], password: &str, cause: &str) {
         seen - before,
         since.elapsed()
     );
-    eventually(SOON, async || service.log().contains(UNUSABLE)).await;
+    eventually(async || service.log().contains(UNUSABLE)).await;
     let said = service.log();
     let lines: Vec<_> = said
         .lines()
@@ -181,7 +175,7 @@ async fn hot_records_are_at_hand_from_the_beginning() {
     let mut with_list = settings.to_vec();
     with_list.push(("STOCK_CACHE_WARM", "2/0, 3/0"));
     let service = Service::start(&with_list).await;
-    eventually(SOON, async || service.log().contains("the cache is warm")).await;
+    eventually(async || service.log().contains("the cache is warm")).await;
     for (variant, level) in [(1, "redis"), (2, "local"), (3, "local")] {
         let answer = service.get(&format!("/v1/stocks/{variant}/0")).await;
         assert_eq!(answer.headers()["x-cache"], level, "variant {variant}");

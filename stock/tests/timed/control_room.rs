@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use stock::instance::Mode;
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::browser::Browser;
-use crate::support::control_room::{DESKTOP, Running, SOON, node};
+use crate::support::control_room::{DESKTOP, Running, node};
 
 /// Time limit for showing a dead node.
 const AT_ONCE: Duration = Duration::from_secs(2);
@@ -35,11 +35,11 @@ async fn it_shows_what_the_service_says_and_follows_a_node_that_dies() {
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
     for number in 1..=5 {
-        browser.becomes(SOON, &node(number, "up")).await;
+        browser.becomes(PATIENCE, &node(number, "up")).await;
     }
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelectorAll('#records td').length === 8",
         )
         .await;
@@ -81,13 +81,13 @@ async fn it_shows_what_the_service_says_and_follows_a_node_that_dies() {
     eprintln!("both were seen after {:?}", killed.elapsed());
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#quorum').textContent.startsWith('3 of 5')",
         )
         .await;
     browser.picture("desktop-two-nodes-away").await;
     nodes[3].resume().await.unwrap();
-    browser.becomes(SOON, &node(4, "up")).await;
+    browser.becomes(PATIENCE, &node(4, "up")).await;
 
     let others = "return performance.getEntriesByType('resource').map((entry) => entry.name)\
                   .filter((name) => new URL(name).origin !== location.origin)";
@@ -101,7 +101,7 @@ async fn in_the_demo_nodes_are_hurt_and_helped_from_the_page() {
     let running = Running::start(Mode::Demo, &[]).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
-    browser.becomes(SOON, &node(2, "up")).await;
+    browser.becomes(PATIENCE, &node(2, "up")).await;
     let press = async |action: &str| {
         // Uses only the keyboard here, too.
         let find = format!(
@@ -123,7 +123,7 @@ async fn in_the_demo_nodes_are_hurt_and_helped_from_the_page() {
     }
     browser.picture("demo-a-node-is-down").await;
     press("restart").await;
-    browser.becomes(SOON, &node(2, "up")).await;
+    browser.becomes(PATIENCE, &node(2, "up")).await;
     assert_eq!(
         browser
             .run("return document.querySelector('#trouble').textContent")

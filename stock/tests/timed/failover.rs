@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stock::operation::{Id, StockKey};
-use testkit::{Proxy, RedisServer, SqlServer, eventually};
+use testkit::{Proxy, RedisServer, SqlServer, eventually_within};
 
 use crate::servers::store::server_settings::both;
 use crate::support::backends::migrated;
@@ -139,7 +139,7 @@ async fn writes_work_again_seconds_after_a_failover() {
     }
     balancer.lead_to(new.addr());
     for repository in &repositories {
-        eventually(Duration::from_secs(5), async || {
+        eventually_within(Duration::from_secs(5), async || {
             repository.change(lock(key, 1)).await.is_ok()
         })
         .await;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use testkit::StockServer;
+use testkit::{PATIENCE, StockServer};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -15,9 +15,6 @@ use crate::record::Record;
 
 /// The line of a child that is ready.
 pub(crate) const READY: &str = "ready";
-
-/// How long a child may take to start. It may have to wait for the quarantine of the nodes.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The kind of program.
 #[derive(Debug)]

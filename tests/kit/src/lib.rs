@@ -32,7 +32,7 @@ mod stock;
 
 pub use child::Child;
 pub use error::{FaultError, StartError};
-pub use eventually::eventually;
+pub use eventually::{PATIENCE, eventually, eventually_within};
 pub use port::Port;
 pub use process::Process;
 pub use program::libfaketime;

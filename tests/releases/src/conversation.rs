@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::differences::differences;
 use crate::openapi::OpenApi;
 use crate::site::{Instance, Servers, Site};
-use crate::{PATIENCE, Release, script};
+use crate::{Release, script};
 
 const OPENAPI: &str = "openapi.json";
 
@@ -210,7 +210,7 @@ async fn fill(site: &Site, stock: &Path) -> anyhow::Result<String> {
         let holds = instance.get("/v1/orders/expired/holds").await;
         holds.is_ok_and(|holds| holds["body"]["items"][0]["state"] == "expired")
     };
-    testkit::eventually(PATIENCE, has_expired).await;
+    testkit::eventually(has_expired).await;
     let changes = instance.get("/v1/changes").await?;
     let cursor = changes["body"]["next_cursor"].as_str().unwrap_or_default();
     store(&instance, &script::after_cursor()).await?;

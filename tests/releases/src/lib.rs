@@ -21,6 +21,3 @@ pub mod script;
 pub mod site;
 
 pub use release::Release;
-
-/// How long a program may take. Only a hanging one needs as long.
-pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use testkit::{Child, RedisServer};
 
 use crate::differences::differences;
-use crate::{PATIENCE, Release, keys, programs};
+use crate::{Release, keys, programs};
 
 /// The keys of the node, as commands. The locks [`HELD`] and perhaps [`READ`] are held.
 pub const KEYS: &str = "lock-keys.jsonl";
@@ -131,7 +131,7 @@ async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Comma
     }
     holders.push(Holder::exclusive(redlock, &urls, READ)?);
     let has_mark = async || !node.keys("redlock:wanted:*").await.is_empty();
-    testkit::eventually(PATIENCE, has_mark).await;
+    testkit::eventually(has_mark).await;
     keys::dump(&node, "*", 600_000).await
 }
 
@@ -201,6 +201,6 @@ impl Holder {
     /// Lets the process release the lock, and waits for its end.
     pub async fn release(self) {
         self.0.close_input().await;
-        testkit::eventually(PATIENCE, || std::future::ready(self.0.has_ended())).await;
+        testkit::eventually(|| std::future::ready(self.0.has_ended())).await;
     }
 }

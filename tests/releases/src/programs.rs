@@ -4,8 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use anyhow::Context;
-
-use crate::PATIENCE;
+use testkit::PATIENCE;
 
 /// A program of the release that `cargo xtask beside` has built. A release without shared locks
 /// has no `reader`.

@@ -13,10 +13,10 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use sqlx::{Connection as _, SqliteConnection};
 use tempfile::TempDir;
-use testkit::{RedisServer, SqlServer, StockServer};
+use testkit::{PATIENCE, RedisServer, SqlServer, StockServer};
 
 pub use self::instance::Instance;
-use crate::{PATIENCE, Release, keys, programs};
+use crate::{Release, keys, programs};
 
 const TOKEN: &str = "a-token-for-this-check-only";
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use testkit::{RedisServer, Restart, eventually};
 
 use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
-use crate::support::{SECOND, command, scripts_run};
+use crate::support::{command, scripts_run};
 
 const ONCE: [&str; 4] = ["--at-least", "5s", "--if-held", "skip"];
 
@@ -60,10 +60,7 @@ async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
     )
     .spawn()
     .unwrap();
-    eventually(30 * SECOND, async || {
-        !servers[1].keys("job").await.is_empty()
-    })
-    .await;
+    eventually(async || !servers[1].keys("job").await.is_empty()).await;
     servers[0].command(&["DEL", "job"]).await.unwrap();
     assert_status(&ended(host).await, 3);
 }
@@ -150,7 +147,7 @@ async fn a_reader_waits_for_a_place_in_a_full_list_and_does_not_skip() {
     let before = scripts_run(&servers[0]).await;
     let waiting = reader("1m").spawn().unwrap();
     let has_retried = async || scripts_run(&servers[0]).await > before + 10;
-    eventually(30 * SECOND, has_retried).await;
+    eventually(has_retried).await;
     list_readers(255).await;
     assert_status(&ended(waiting).await, 3);
 }

@@ -152,10 +152,7 @@ async fn a_job_that_may_be_skipped_waits_for_a_node_beside_data() {
     let args = ["run", "report", "--if-held", "skip", "--", "echo", "done"];
     let child = redlock(&servers, &args).spawn().unwrap();
     // The first attempt leaves a counter on the free node.
-    eventually(30 * SECOND, || async {
-        !servers[1].keys("redlock:fence:*").await.is_empty()
-    })
-    .await;
+    eventually(|| async { !servers[1].keys("redlock:fence:*").await.is_empty() }).await;
     servers[2].restart(Restart::Empty).await.unwrap();
     let done = ended(child).await;
     assert_status(&done, 0);

@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use redlock::{Cause, LockError};
-use testkit::{Proxy, RedisCluster, RedisServer, Sentinel, eventually};
+use testkit::{Proxy, RedisCluster, RedisServer, Sentinel, eventually, eventually_within};
 use tokio::process::Child;
 
 use crate::support::cli::{Notes, ended, stdout};
@@ -22,7 +22,7 @@ impl Standby {
     async fn start(url: &str, primary: &RedisServer, replica: &RedisServer) -> Self {
         command(primary, &["SET", "job", "the leader", "EX", "600"]).await;
         // Replication is asynchronous, so an early failover would lose the leader's lock.
-        eventually(30 * SECOND, async || replica.keys("job").await == ["job"]).await;
+        eventually(async || replica.keys("job").await == ["job"]).await;
         let notes = Notes::new();
         let mut run = with_url(
             url,
@@ -36,10 +36,7 @@ impl Standby {
     }
 
     async fn until_it_says(&self, words: &str) {
-        eventually(30 * SECOND, || async {
-            self.notes.read("log").contains(words)
-        })
-        .await;
+        eventually(|| async { self.notes.read("log").contains(words) }).await;
     }
 
     /// Ends the leader's lock on the new `primary`, and checks that the standby gets it there.
@@ -60,7 +57,7 @@ async fn behind_sentinel() {
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let standby = Standby::start(&sentinel.service_url(), &primary, &replica).await;
     // A Sentinel finds replicas in the primary's `INFO`, so the primary must live until then.
-    eventually(90 * SECOND, async || sentinel.count("REPLICAS").await > 0).await;
+    eventually_within(90 * SECOND, async || sentinel.count("REPLICAS").await > 0).await;
     primary.kill().await.unwrap();
     standby.until_it_says("waiting for lock nodes").await;
     fail_over(&sentinel, &replica).await;

@@ -1,12 +1,12 @@
 //! `redlock list` and `redlock watch`.
 
 use serde_json::{Value, json};
-use testkit::{Child, RedisServer, eventually};
+use testkit::{Child, PATIENCE, RedisServer, eventually};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::time::timeout;
 
 use crate::support::cli::{self, assert_status, ended, manager, output, redlock, stderr, stdout};
-use crate::support::{SECOND, command, lock_keys};
+use crate::support::{command, lock_keys};
 
 #[tokio::test]
 async fn list_prints_a_line_for_each_lock_and_reports_nodes_that_are_down() {
@@ -17,10 +17,7 @@ async fn list_prints_a_line_for_each_lock_and_reports_nodes_that_are_down() {
 
     let request = manager(&servers).lock(["order:1", "order:\n2", "cart:1"]);
     let _guard = request.owner("job 17").await.unwrap();
-    eventually(30 * SECOND, || async {
-        lock_keys(&servers).await.len() == 9
-    })
-    .await;
+    eventually(|| async { lock_keys(&servers).await.len() == 9 }).await;
     servers[0].kill().await.unwrap();
     let listed = output(redlock(&servers, &["list", "order:"])).await;
     assert_status(&listed, 0);
@@ -70,7 +67,7 @@ async fn watch_prints_each_state_and_never_subscribes() {
                 }
             }
         };
-        timeout(60 * SECOND, search).await.expect(word)
+        timeout(PATIENCE, search).await.expect(word)
     };
     let free = json!({ "resource": "leader", "state": "free", "owner": null, "failures": [] });
     assert_eq!(state("free").await, free);
@@ -93,7 +90,7 @@ async fn watch_does_not_print_data_and_ends_with_its_reader() {
     command(&servers[0], &["SET", "report", "private"]).await;
     let mut watch = redlock(&servers, &["watch", "report"]).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
-    let first = timeout(60 * SECOND, lines.next_line()).await;
+    let first = timeout(PATIENCE, lines.next_line()).await;
     let first = first.unwrap().unwrap().unwrap();
     assert!(
         first.starts_with("report: unknown: ") && !first.contains("private"),

@@ -19,7 +19,7 @@ async fn exits_with_76(fault: Option<Mode>) {
     let run = run.env("REDLOCK_NODES", urls.join(",")).spawn().unwrap();
     notes.lines("started", 1).await;
     let is_on_all = async || crate::support::lock_keys(&servers).await.len() == 3;
-    testkit::eventually(millis(10_000), is_on_all).await;
+    testkit::eventually(is_on_all).await;
     slower.set(Mode::Delay(millis(200)));
     match fault {
         Some(mode) => faulty.set(mode),

@@ -122,10 +122,8 @@ impl Case {
             send(&child, Signal::TERM);
         } else {
             self.end_job(&child, &notes).await;
-            eventually(30 * SECOND, async || {
-                command(&servers[0], &["EXISTS", &name]).await == Reply::Int(0)
-            })
-            .await;
+            eventually(async || command(&servers[0], &["EXISTS", &name]).await == Reply::Int(0))
+                .await;
         }
         let has_last_lines = matches!(self.cause, Cause::JobExits | Cause::MaxHold);
         if has_last_lines && self.fault == Fault::Blocked && self.stream != Stream::Stdout {
@@ -155,7 +153,7 @@ impl Case {
             Cause::SignalToJob => send(redlock, Signal::TERM),
             Cause::MaxHold | Cause::SignalToWaiter => {}
         }
-        eventually(30 * SECOND, async || state(&pid).is_none()).await;
+        eventually(async || state(&pid).is_none()).await;
     }
 
     fn status(self) -> ExitStatus {
@@ -169,7 +167,7 @@ impl Case {
 
 async fn until_subscribed(server: &RedisServer, name: &str) {
     let channel = format!("redlock:released:{name}");
-    eventually(30 * SECOND, async || {
+    eventually(async || {
         command(server, &["PUBSUB", "CHANNELS", &channel]).await != Reply::List(Vec::new())
     })
     .await;
@@ -225,7 +223,7 @@ async fn a_result_that_cannot_be_printed_is_71_unless_its_reader_is_gone() {
 
 async fn assert_obeys_sigterm(child: Child) {
     let pid = child.id().unwrap().to_string();
-    eventually(30 * SECOND, async || state(&pid) == Some('S')).await;
+    eventually(async || state(&pid) == Some('S')).await;
     send(&child, Signal::TERM);
     let status = ended(child).await.status;
     assert_eq!(status.signal(), Some(Signal::TERM.as_raw()));

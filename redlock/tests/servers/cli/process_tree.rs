@@ -3,7 +3,7 @@
 use testkit::{RedisServer, eventually};
 
 use crate::support::cli::{Notes, assert_status, ended, script, state};
-use crate::support::{SECOND, lock_keys};
+use crate::support::lock_keys;
 
 #[tokio::test]
 async fn a_loss_reaches_everything_a_script_has_started() {
@@ -68,7 +68,7 @@ async fn what_a_command_leaves_behind_when_it_ends_by_itself_is_left_alone() {
     assert!(state(&pid).is_some());
     assert_eq!(lock_keys(&servers).await, [""; 0]);
     notes.end();
-    eventually(10 * SECOND, || async { state(&pid).is_none() }).await;
+    eventually(|| async { state(&pid).is_none() }).await;
 }
 
 #[tokio::test]
@@ -85,10 +85,7 @@ async fn orphans_that_end_are_buried_while_the_command_goes_on() {
     notes.lines("up", 1).await;
     let pid = notes.lines("pid", 1).await.remove(0);
     // The process has ended, and is no zombie.
-    eventually(10 * SECOND, || async {
-        !std::path::Path::new(&format!("/proc/{pid}")).exists()
-    })
-    .await;
+    eventually(|| async { !std::path::Path::new(&format!("/proc/{pid}")).exists() }).await;
     notes.end();
     assert_status(&ended(child).await, 0);
 }

@@ -51,7 +51,7 @@ async fn the_lock_is_held_and_renewed_while_the_command_runs() {
             .collect::<Vec<_>>()
     };
     // A node may answer after the lock was granted.
-    eventually(5 * SECOND, || async { holder().await.len() == 3 }).await;
+    eventually(|| async { holder().await.len() == 3 }).await;
     let first = holder().await;
     assert!(
         first.iter().all(|value| value.starts_with(b"nightly")),
@@ -237,7 +237,15 @@ async fn a_lock_held_for_too_long_is_lost() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let output = output(script(
         &servers,
-        &["--max-hold", "300ms", "--json"],
+        &[
+            "--max-hold",
+            "300ms",
+            "--ttl",
+            "10m",
+            "--max-ttl",
+            "10m",
+            "--json",
+        ],
         "exec sleep 300",
     ))
     .await;
@@ -248,10 +256,7 @@ async fn a_lock_held_for_too_long_is_lost() {
         (&error["code"], &error["reason"]),
         (&"lost".into(), &"max-hold".into())
     );
-    eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 /// The command fills the pipe of standard error, and the test does not read it.
@@ -266,7 +271,7 @@ async fn a_full_pipe_does_not_keep_the_command_alive_after_a_loss() {
     let child = script(&servers, &[], &work).spawn().unwrap();
     let pid = notes.lines("pid", 1).await.remove(0);
     servers[0].command(&["DEL", "job"]).await.unwrap();
-    eventually(30 * SECOND, || async { state(&pid).is_none() }).await;
+    eventually(|| async { state(&pid).is_none() }).await;
     assert_eq!(ended(child).await.status.code(), Some(76));
 }
 

@@ -11,7 +11,7 @@ use tokio::process::{Child, Command};
 use crate::support::cli::{
     Notes, assert_status, bare, ended, manager, output, script, send, state,
 };
-use crate::support::{SECOND, lock_keys};
+use crate::support::lock_keys;
 
 #[tokio::test]
 async fn signals_are_passed_on_to_the_command() {
@@ -59,7 +59,7 @@ async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
         .spawn()
         .unwrap();
     let pid = child.id().unwrap().to_string();
-    eventually(10 * SECOND, || async { listens_for(&pid, Signal::TERM) }).await;
+    eventually(|| async { listens_for(&pid, Signal::TERM) }).await;
     send(&child, Signal::TERM);
     assert_died_of(child, Signal::TERM).await;
     held.release().await.unwrap();
@@ -118,15 +118,9 @@ async fn both_stop_and_both_go_on() {
     let command = notes.lines("pid", 1).await.remove(0);
     let own = child.id().unwrap().to_string();
     send(&child, Signal::TSTP);
-    eventually(10 * SECOND, || async {
-        state(&own) == Some('T') && state(&command) == Some('T')
-    })
-    .await;
+    eventually(|| async { state(&own) == Some('T') && state(&command) == Some('T') }).await;
     send(&child, Signal::CONT);
-    eventually(10 * SECOND, || async {
-        state(&own) != Some('T') && state(&command) != Some('T')
-    })
-    .await;
+    eventually(|| async { state(&own) != Some('T') && state(&command) != Some('T') }).await;
     send(&child, Signal::TERM);
     assert_died_of(child, Signal::TERM).await;
 }
@@ -178,7 +172,7 @@ async fn the_wait_for_nodes_that_are_down_can_be_ended_too() {
         .spawn()
         .unwrap();
     let pid = child.id().unwrap().to_string();
-    eventually(10 * SECOND, || async { listens_for(&pid, Signal::INT) }).await;
+    eventually(|| async { listens_for(&pid, Signal::INT) }).await;
     send(&child, Signal::INT);
     assert_died_of(child, Signal::INT).await;
 }

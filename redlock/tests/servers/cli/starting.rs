@@ -2,7 +2,6 @@
 
 use testkit::{RedisServer, eventually};
 
-use crate::support::SECOND;
 use crate::support::cli::{assert_status, output, stderr, stdout};
 use crate::support::jobs::Jobs;
 
@@ -88,7 +87,7 @@ async fn a_command_that_cannot_start_keeps_no_lock_and_makes_no_other_host_skip(
             let output = output(jobs.detached(&line)).await;
             assert_status(&output, status);
             let is_free = async || server.keys(&jobs.key()).await.is_empty();
-            eventually(10 * SECOND, is_free).await;
+            eventually(is_free).await;
             stderr(&output)
         };
         let message = fail("skip").await;

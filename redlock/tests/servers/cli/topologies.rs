@@ -1,9 +1,8 @@
 //! The subcommands with the URLs of a cluster and of Sentinels.
 
-use testkit::{Child, RedisServer};
+use testkit::{Child, PATIENCE, RedisServer};
 use tokio::time::timeout;
 
-use crate::support::SECOND;
 use crate::support::cli::{assert_status, stderr, stdout};
 use crate::support::secrets::{ENDS, printed};
 use crate::support::topologies::{SecureCluster, SecureSentinel};
@@ -33,7 +32,7 @@ async fn subcommands_work(url: &str, cacert: &str) {
     let watch = Child::spawn(watch.as_std_mut()).unwrap();
     let until = async |state: &str| {
         let search = async { while watch.line().await.expect(state) != state {} };
-        timeout(30 * SECOND, search).await.expect(state);
+        timeout(PATIENCE, search).await.expect(state);
     };
     until("job: held by ada").await;
     assert!(said("release --force job").await.contains("released ada"));

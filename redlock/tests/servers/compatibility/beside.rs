@@ -8,7 +8,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
 use releases::locks::{self, Holder};
 use releases::programs;
-use testkit::{RedisServer, Reply, eventually};
+use testkit::{PATIENCE, RedisServer, Reply, eventually};
 use tokio::time::timeout;
 
 use super::{manager, program};
@@ -61,7 +61,7 @@ async fn tokens_grow_while_both_versions_take_turns_and_short_counters_expire() 
         tokens.push(holder.token().await?);
         holder.release().await;
         tokens.push(token_of(&present, "job").await);
-        assert!(present.close(MINUTE).await);
+        assert!(present.close(PATIENCE).await);
         if turn % 2 == 1 {
             let mut left = 0;
             for server in &servers {
@@ -85,14 +85,14 @@ async fn each_version_listens_on_the_channel_where_the_other_publishes() -> anyh
     notices.subscribe(CHANNEL).await?;
     let mut notices = notices.into_on_message();
     let mut next_notice = async || {
-        let notice = timeout(30 * SECOND, notices.next()).await?;
+        let notice = timeout(PATIENCE, notices.next()).await?;
         anyhow::Ok(notice.context("no notice")?.get_payload::<String>()?)
     };
     // This test is one of the listeners.
     let until_listeners = async |count| {
         let expected = Reply::List(vec![CHANNEL.into(), Reply::Int(count)]);
         let listeners = || command(&servers[0], &["PUBSUB", "NUMSUB", CHANNEL]);
-        eventually(30 * SECOND, async || listeners().await == expected).await;
+        eventually(async || listeners().await == expected).await;
     };
 
     let first = present.lock("job").owner("present").await?;

@@ -20,10 +20,7 @@ async fn contention_names_the_holder_and_the_rest_of_its_lease() {
     let one = over(&servers).owner("10.0.0.7:8080").build().unwrap();
     let other = connected(&servers).await;
     let guard = one.lock("leader").await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        other.inspect("leader").await.holder().is_some()
-    })
-    .await;
+    testkit::eventually(|| async { other.inspect("leader").await.holder().is_some() }).await;
     assert_eq!(
         other.inspect("leader").await.holder().as_deref(),
         Some("10.0.0.7:8080")

@@ -3,17 +3,14 @@
 use redlock::NodeState;
 use testkit::RedisServer;
 
-use crate::support::{SECOND, connected, lock_keys};
+use crate::support::{connected, lock_keys};
 
 #[tokio::test]
 async fn inspect_tells_free_held_and_failed_apart() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.len() == 3
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
     crate::support::command(&servers[1], &["DEL", "order:42"]).await;
     servers[2].kill().await.unwrap();
     let inspection = redlock.inspect("order:42").await;

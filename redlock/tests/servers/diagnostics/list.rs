@@ -3,7 +3,7 @@
 use redlock::{Cause, ListError, Listing};
 use testkit::{RedisServer, eventually};
 
-use crate::support::{SECOND, command, commands_run, connected, lock_keys, unguarded};
+use crate::support::{command, commands_run, connected, lock_keys, unguarded};
 
 /// Makes 5,000 counters of orders that were locked once, and as many of carts.
 const COUNTERS: &str = "for i = 1, 5000 do for _, kind in ipairs({'order', 'cart'}) do
@@ -31,10 +31,7 @@ async fn held_locks_are_found_among_100_000_counters_in_small_steps_and_with_a_n
         holder.lock_shared("order:new").await.unwrap(),
         holder.lock("cart:1").await.unwrap(),
     ];
-    eventually(30 * SECOND, || async {
-        lock_keys(&servers).await.len() == 9
-    })
-    .await;
+    eventually(|| async { lock_keys(&servers).await.len() == 9 }).await;
     command(&servers[0], &["CONFIG", "RESETSTAT"]).await;
 
     let listing = redlock.list("order:").await.unwrap();

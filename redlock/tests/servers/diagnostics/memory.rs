@@ -3,7 +3,7 @@
 use testkit::RedisServer;
 
 use crate::support::cli::{assert_status, output, redlock, stderr, stdout};
-use crate::support::{SECOND, command, connected, logs};
+use crate::support::{command, connected, logs};
 
 /// Sets `maxmemory` so that the server uses about this share of it.
 async fn fill(server: &RedisServer, percent: u64) {
@@ -41,7 +41,7 @@ async fn the_log_warns_when_a_connected_node_fills_up() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let _redlock = connected(&servers).await;
     fill(&servers[0], 85).await;
-    testkit::eventually(30 * SECOND, async || {
+    testkit::eventually(async || {
         let lines = logs::about(&servers[0].url());
         lines.iter().any(|(_, text)| text.contains("80 % or more"))
     })

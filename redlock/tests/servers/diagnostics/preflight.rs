@@ -1,7 +1,7 @@
 //! `preflight` names what could lose locks, and changes no lock.
 
 use redlock::Redlock;
-use testkit::{RedisCluster, RedisServer, eventually};
+use testkit::{PATIENCE, RedisCluster, RedisServer, eventually};
 
 use crate::support::{SECOND, command, connected, logs, over, unguarded, warm_up};
 
@@ -63,7 +63,7 @@ async fn a_preflight_leaves_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers).build().unwrap();
     assert!(redlock.preflight().await.has_quorum());
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     for server in &servers {
         assert_eq!(server.keys("*").await, ["redlock:max_ttl"]);
     }
@@ -76,10 +76,7 @@ async fn preflight_and_the_log_blame_no_permission_for_what_a_cluster_lacks() {
     let redlock = unguarded().nodes([cluster.url()]).build().unwrap();
     let preflight = redlock.preflight().await;
     assert!(preflight.has_quorum(), "{preflight}");
-    eventually(10 * SECOND, async || {
-        !logs::about(&cluster.url()).is_empty()
-    })
-    .await;
+    eventually(async || !logs::about(&cluster.url()).is_empty()).await;
     for said in [
         preflight.to_string(),
         logs::about(&cluster.url()).remove(0).1,

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use redlock::{Cause, ExtendError, LockError, LossReason, ReleaseError};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, command, connected, lock_keys, millis, over};
+use crate::support::{LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, over};
 
 #[tokio::test]
 async fn an_expired_guard_is_harmless() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let (one, other) = (connected(&servers).await, connected(&servers).await);
+    let (one, other) = (long_lived(&servers).await, long_lived(&servers).await);
     let expired = one
         .lock("order:42")
         .ttl(millis(150))
@@ -33,11 +33,11 @@ async fn an_expired_guard_is_harmless() {
         Err(ReleaseError::Expired(LossReason::Deadline))
     );
     assert!(next.is_valid());
-    next.extend(2 * SECOND)
+    next.extend(LONG_TTL)
         .await
         .expect("the next holder is not disturbed");
     next.release().await.unwrap();
-    assert!(other.close(5 * SECOND).await && one.close(5 * SECOND).await);
+    assert!(other.close(PATIENCE).await && one.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
@@ -46,10 +46,7 @@ async fn a_release_after_the_nodes_have_lost_the_lease_is_an_error() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.len() == 3
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
     for server in &servers {
         command(server, &["DEL", "order:42"]).await;
     }
@@ -101,10 +98,7 @@ async fn tiny_ttls_are_refused_or_valid_for_less() {
         refused > 0 && granted > 0,
         "{refused} refused, {granted} granted"
     );
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 #[tokio::test]

@@ -3,10 +3,10 @@
 use redlock::RedisNode;
 use redlock::node::Request;
 use redlock::node::suite::ask;
-use testkit::{RedisServer, Reply};
+use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::full_node::serves_held_leases_when_full;
-use crate::support::{SECOND, command, commands_run, connected, is_redis_6, lock_keys};
+use crate::support::{SECOND, command, commands_run, connected, is_redis_6, lock_keys, long_lived};
 
 #[tokio::test]
 async fn readers_and_writers_keep_and_release_their_leases_on_a_full_node() {
@@ -19,12 +19,12 @@ async fn a_full_node_gets_back_the_leases_that_it_has_lost() {
     let redlock = connected(&servers).await;
     let writer = redlock.lock("order").renew(false).await.unwrap();
     let reader = redlock.lock_shared("catalog").renew(false).await.unwrap();
-    testkit::eventually(5 * SECOND, async || lock_keys(&servers).await.len() == 6).await;
+    testkit::eventually(async || lock_keys(&servers).await.len() == 6).await;
     command(&servers[0], &["CONFIG", "SET", "maxmemory", "1"]).await;
     command(&servers[0], &["FLUSHALL"]).await;
     for (guard, key) in [(writer, "order"), (reader, "catalog")] {
         guard.extend(10 * SECOND).await.unwrap();
-        testkit::eventually(5 * SECOND, async || servers[0].keys(key).await == [key]).await;
+        testkit::eventually(async || servers[0].keys(key).await == [key]).await;
     }
 }
 
@@ -42,9 +42,9 @@ async fn a_full_node_still_learns_the_longest_lease_time() {
 #[tokio::test]
 async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let (redlock, refusing) = (connected(&servers).await, &servers[0]);
+    let (redlock, refusing) = (long_lived(&servers).await, &servers[0]);
     let guard = redlock.lock("job").await.unwrap();
-    testkit::eventually(5 * SECOND, async || lock_keys(&servers).await.len() == 3).await;
+    testkit::eventually(async || lock_keys(&servers).await.len() == 3).await;
     let logins = commands_run(refusing, "hello").await;
     // Scripts of Redis 6.2 ignore `min-replicas-to-write`.
     let accept_writes = if is_redis_6(refusing).await {
@@ -59,13 +59,13 @@ async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
     guard.release().await.unwrap();
     // Each try of the release reads the key.
     let was_repeated = async || commands_run(refusing, "get").await >= reads + 5;
-    testkit::eventually(5 * SECOND, was_repeated).await;
+    testkit::eventually(was_repeated).await;
     assert_eq!(commands_run(refusing, "hello").await, logins);
-    assert!(redlock.close(5 * SECOND).await, "a quorum has released");
+    assert!(redlock.close(PATIENCE).await, "a quorum has released");
     assert_eq!(lock_keys(&servers).await, ["job"]);
 
     command(refusing, &accept_writes).await;
-    testkit::eventually(3 * SECOND, async || lock_keys(&servers).await.is_empty()).await;
+    testkit::eventually(async || lock_keys(&servers).await.is_empty()).await;
 }
 
 /// Makes the server reject all writes, as a full disk does. A folder is in the way of its snapshot.
@@ -76,7 +76,7 @@ async fn fail_a_snapshot(server: &RedisServer) {
     std::fs::create_dir(format!("{}/dump.rdb", setting[1].text().unwrap())).unwrap();
     command(server, &["CONFIG", "SET", "save", "3600 1"]).await;
     command(server, &["BGSAVE"]).await;
-    testkit::eventually(5 * SECOND, async || {
+    testkit::eventually(async || {
         let info = command(server, &["INFO", "persistence"]).await;
         info.text().unwrap().contains("rdb_last_bgsave_status:err")
     })

@@ -1,19 +1,18 @@
 //! Leases survive the loss of nodes that granted them, and never come back after their end.
 
 use redlock::{LockError, LossReason};
-use testkit::{RedisServer, Restart};
+use testkit::{PATIENCE, RedisServer, Restart};
 
-use crate::support::{SECOND, command, connected, lock_keys, millis, warm_up};
+use crate::support::{
+    LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, warm_up,
+};
 
 #[tokio::test]
 async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let (redlock, contender) = (connected(&servers).await, connected(&servers).await);
+    let (redlock, contender) = (long_lived(&servers).await, long_lived(&servers).await);
     let guard = redlock.lock("job").ttl(3 * SECOND).await.unwrap();
-    testkit::eventually(millis(2_500), || async {
-        lock_keys(&servers).await.len() == 5
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.len() == 5 }).await;
     let ours = command(&servers[0], &["GET", "job"])
         .await
         .text()
@@ -33,7 +32,7 @@ async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
     });
     for (node, server) in servers.iter().enumerate() {
         server.restart(Restart::Empty).await.unwrap();
-        testkit::eventually(20 * SECOND, || async {
+        testkit::eventually(|| async {
             let inspection = redlock.inspect("job").await;
             inspection.nodes[node].state.value() == Some(&ours[..])
         })
@@ -55,38 +54,34 @@ async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
     assert!(held >= 4, "{inspection}");
     assert!(!contended.is_finished(), "{}", contended.await.unwrap());
     contended.abort();
+    // From here on, only the release can remove the keys.
+    guard.extend(LONG_TTL).await.unwrap();
     guard.release().await.unwrap();
-    assert!(redlock.close(millis(2_500)).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
 #[tokio::test]
 async fn several_keys_are_healed_together_or_not_at_all() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let guard = redlock.lock(["a", "b"]).renew(false).await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        servers[0].keys("[ab]").await.len() == 2
-    })
-    .await;
+    testkit::eventually(|| async { servers[0].keys("[ab]").await.len() == 2 }).await;
     command(&servers[0], &["DEL", "a"]).await;
-    guard.extend(5 * SECOND).await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        servers[0].keys("[ab]").await.len() == 2
-    })
-    .await;
+    guard.extend(LONG_TTL).await.unwrap();
+    testkit::eventually(|| async { servers[0].keys("[ab]").await.len() == 2 }).await;
 
     command(&servers[0], &["DEL", "a"]).await;
     command(&servers[0], &["SET", "b", "another"]).await;
-    guard.extend(5 * SECOND).await.unwrap();
-    guard.extend(5 * SECOND).await.unwrap();
+    guard.extend(LONG_TTL).await.unwrap();
+    guard.extend(LONG_TTL).await.unwrap();
     assert_eq!(
         servers[0].keys("[ab]").await,
         ["b"],
         "another's key stops the heal of both"
     );
     drop(guard);
-    assert!(redlock.close(millis(2_500)).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, ["b"]);
 }
 
@@ -96,10 +91,7 @@ async fn a_heal_records_the_token() {
     let redlock = connected(&servers).await;
     let guard = redlock.lock("job").ttl(2 * SECOND).await.unwrap();
     servers[0].restart(Restart::Empty).await.unwrap();
-    testkit::eventually(10 * SECOND, || async {
-        servers[0].keys("job").await.len() == 1
-    })
-    .await;
+    testkit::eventually(|| async { servers[0].keys("job").await.len() == 1 }).await;
     let counter = command(&servers[0], &["GET", "redlock:fence:{job}"]).await;
     assert_eq!(counter.text(), Some(guard.fence().to_string().as_str()));
 }
@@ -107,7 +99,7 @@ async fn a_heal_records_the_token() {
 #[tokio::test]
 async fn an_expired_lease_is_not_resurrected() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let guard = redlock
         .lock("job")
         .ttl(millis(300))
@@ -115,40 +107,29 @@ async fn an_expired_lease_is_not_resurrected() {
         .await
         .unwrap();
     assert_eq!(guard.lost().await, LossReason::Deadline);
-    assert!(guard.extend(10 * SECOND).await.is_err());
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    assert!(guard.extend(LONG_TTL).await.is_err());
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 /// The node got the heal but not the acquire. So it must also get the release.
 #[tokio::test]
 async fn a_node_that_joined_by_a_heal_is_released_too() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     servers[2].kill().await.unwrap();
     // Until the node counts as down, a request might have reached it.
-    testkit::eventually(5 * SECOND, || async {
+    testkit::eventually(|| async {
         redlock.inspect("job").await.nodes[2]
             .to_string()
             .contains("refused")
     })
     .await;
-    let guard = redlock
-        .lock("job")
-        .ttl(9 * SECOND)
-        .renew(false)
-        .await
-        .unwrap();
+    let guard = redlock.lock("job").renew(false).await.unwrap();
     servers[2].restart(Restart::Empty).await.unwrap();
     warm_up(&redlock).await;
-    guard.extend(9 * SECOND).await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        servers[2].keys("job").await.len() == 1
-    })
-    .await;
+    guard.extend(LONG_TTL).await.unwrap();
+    testkit::eventually(|| async { servers[2].keys("job").await.len() == 1 }).await;
     drop(guard);
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }

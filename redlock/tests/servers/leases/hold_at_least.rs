@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use redlock::{LockError, TtlProblem};
-use testkit::{RedisServer, Reply, eventually};
+use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
-use crate::support::{SECOND, command, connected, lock_keys, millis};
+use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 #[tokio::test]
 async fn a_lock_that_was_held_for_long_enough_is_free_at_its_release() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let guard = redlock
         .lock("report")
         .hold_at_least(millis(100))
@@ -21,7 +21,7 @@ async fn a_lock_that_was_held_for_long_enough_is_free_at_its_release() {
         .unwrap();
     tokio::time::sleep(millis(110)).await;
     guard.release().await.unwrap();
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
@@ -90,8 +90,8 @@ async fn a_node_that_has_lost_the_key_gets_it_back_for_the_whole_time() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("report").hold_at_least(WEEK).await.unwrap();
-    eventually(30 * SECOND, || keeps_for_a_week(&servers[2], "report")).await;
+    eventually(|| keeps_for_a_week(&servers[2], "report")).await;
     command(&servers[2], &["DEL", "report"]).await;
     guard.extend(10 * SECOND).await.unwrap();
-    eventually(30 * SECOND, || keeps_for_a_week(&servers[2], "report")).await;
+    eventually(|| keeps_for_a_week(&servers[2], "report")).await;
 }

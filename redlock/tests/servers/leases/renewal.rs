@@ -1,9 +1,9 @@
 //! Renewal: a held lock stays held, a lost one is reported, and an ended one stays ended.
 
 use redlock::{ExtendError, LossReason};
-use testkit::{RedisServer, Restart};
+use testkit::{PATIENCE, RedisServer, Restart};
 
-use crate::support::{SECOND, command, connected, millis};
+use crate::support::{SECOND, command, connected};
 
 /// If half of the nodes lose the key, renewal continues. If one more loses it, no quorum holds it, and the lease is
 /// lost at once.
@@ -13,10 +13,7 @@ async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
     let redlock = connected(&servers).await;
     let guard = redlock.lock("job").ttl(6 * SECOND).await.unwrap();
     for server in &servers[..2] {
-        testkit::eventually(millis(2_500), || async {
-            !server.keys("job").await.is_empty()
-        })
-        .await;
+        testkit::eventually(|| async { !server.keys("job").await.is_empty() }).await;
         command(server, &["DEL", "job"]).await;
     }
     guard
@@ -39,7 +36,7 @@ async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
         "a failed extend deletes nothing"
     );
     drop(guard);
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(
         servers[2].keys("job").await,
         ["job"],
@@ -61,10 +58,7 @@ async fn an_extension_needs_a_quorum_of_all_nodes() {
         .renew(false)
         .await
         .unwrap();
-    testkit::eventually(millis(2_500), || async {
-        !servers[4].keys("job").await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { !servers[4].keys("job").await.is_empty() }).await;
     servers[4].kill().await.unwrap();
     let extended = guard.extend(5 * SECOND).await;
     assert!(
@@ -104,7 +98,7 @@ async fn renewals_travel_together() {
         // Each renewal reads the owner of the key. Other operations do not.
         (count("cmdstat_get:calls="), count("cmdstat_evalsha:calls="))
     };
-    testkit::eventually(20 * SECOND, async || counts().await.0 >= 2 * LEASES).await;
+    testkit::eventually(async || counts().await.0 >= 2 * LEASES).await;
     let (renewals, commands) = counts().await;
     println!("{renewals} renewals in {commands} commands");
     assert!(

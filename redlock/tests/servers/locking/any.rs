@@ -7,11 +7,13 @@ use std::process::Stdio;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use redlock::Redlock;
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually, eventually_within};
 
 use crate::support::cli::{Notes, assert_status};
 use crate::support::queue::assert_free;
-use crate::support::{SECOND, command, connected, lock_keys, millis, own_process, unguarded};
+use crate::support::{
+    LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, own_process, unguarded,
+};
 
 const NAMES: [&str; 3] = ["gpu-0", "gpu-1", "gpu-2"];
 const PROCESSES: usize = 4;
@@ -30,7 +32,7 @@ async fn take_turns(redlock: &Redlock, folder: &Path, task: usize) {
         let held = folder.join(guard.resource().to_string());
         fs::create_dir(&held).expect("a name has one holder");
         // The first holders stay until all names are in use.
-        eventually(120 * SECOND, || async {
+        eventually_within(120 * SECOND, || async {
             if NAMES.iter().all(|name| folder.join(name).exists()) {
                 fs::write(folder.join("full"), "").unwrap();
             }
@@ -50,14 +52,14 @@ async fn take_turns(redlock: &Redlock, folder: &Path, task: usize) {
 #[tokio::test]
 async fn four_processes_use_all_names_one_holder_each_and_every_task_gets_its_turns() {
     if let (Ok(nodes), Some(folder)) = (std::env::var(NODES), std::env::var_os(FOLDER)) {
-        let builder = unguarded().nodes([nodes]).ttl(60 * SECOND);
+        let builder = unguarded().nodes([nodes]).ttl(LONG_TTL);
         let (redlock, folder) = (
-            builder.max_ttl(60 * SECOND).build().unwrap(),
+            builder.max_ttl(LONG_TTL).build().unwrap(),
             PathBuf::from(folder),
         );
         join_all((0..TASKS).map(|task| take_turns(&redlock, &folder, task))).await;
         // A manager that is only dropped may give up on its releases on a busy machine.
-        assert!(redlock.close(60 * SECOND).await);
+        assert!(redlock.close(PATIENCE).await);
         return;
     }
     let (servers, notes) = (RedisServer::fleet(3).await.unwrap(), Notes::new());
@@ -74,27 +76,24 @@ async fn four_processes_use_all_names_one_holder_each_and_every_task_gets_its_tu
     };
     join_all((0..PROCESSES).map(|_| run())).await;
     assert!(notes.path("full").exists());
-    eventually(30 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 #[tokio::test]
 async fn a_dropped_request_leaves_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     // The first poll queues the attempt. The worker sends it only if it is quicker than the drop.
     for _ in 0..20 {
         drop(redlock.lock_any(NAMES).now_or_never());
     }
     assert_free(&redlock, &servers).await;
 
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let mut request = redlock.lock_any(NAMES);
     let early_guard = (&mut request).now_or_never();
     let was_sent = async || !lock_keys(&servers[..1]).await.is_empty();
-    eventually(5 * SECOND, was_sent).await;
+    eventually(was_sent).await;
     drop((request, early_guard));
     assert_free(&redlock, &servers).await;
     assert!(!servers[0].keys("redlock:fence:*").await.is_empty());

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 
 use redlock::{Guard, LockState, LossReason, ReleaseError};
-use testkit::{Mode, Proxy, RedisServer};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
 use crate::support::{SECOND, command, lock_keys, millis, over, unguarded};
@@ -124,7 +124,7 @@ fn every_future_works_under_another_executor() {
         brief.expiring(millis(200)).await;
         assert_eq!(brief.lost().await, LossReason::MaxHold);
         drop(brief);
-        assert!(redlock.close(30 * SECOND).await);
+        assert!(redlock.close(PATIENCE).await);
     });
 }
 

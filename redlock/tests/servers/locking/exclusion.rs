@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use redlock::{LockError, Redlock};
 use testkit::RedisServer;
 
-use crate::support::{SECOND, connected, lock_keys, over};
+use crate::support::{SECOND, connected, lock_keys, long_lived, over};
 
 const TASKS: usize = 24;
 const HANDLES: usize = 4;
@@ -59,7 +59,7 @@ async fn never_two_inside_and_all_done() {
 #[tokio::test]
 async fn several_keys_are_taken_together_or_not_at_all() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let one = redlock.lock("sku:2").await.unwrap();
     let both = redlock.try_lock(["sku:1", "sku:2"]).await;
     assert!(matches!(both, Err(LockError::Contended { .. })), "{both:?}");
@@ -77,10 +77,7 @@ async fn several_keys_are_taken_together_or_not_at_all() {
         "{swapped:?}"
     );
     both.release().await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 #[tokio::test]

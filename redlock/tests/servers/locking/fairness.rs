@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, connected};
+use crate::support::{SECOND, long_lived};
 
 /// A client that releases and asks again at once does so before it knows that others wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -13,7 +13,7 @@ async fn a_process_of_one_task_gives_way_too() {
     let until = Instant::now() + 3 * SECOND;
     let mut tasks = Vec::new();
     for number in 0..2 {
-        let redlock = connected(&servers).await;
+        let redlock = long_lived(&servers).await;
         tasks.push(tokio::spawn(async move {
             let mut turns = 0_u32;
             while Instant::now() < until {
@@ -26,7 +26,7 @@ async fn a_process_of_one_task_gives_way_too() {
                     guard.release().await.unwrap();
                 }
             }
-            assert!(redlock.close(5 * SECOND).await);
+            assert!(redlock.close(PATIENCE).await);
             turns
         }));
     }

@@ -1,11 +1,12 @@
 //! Tokens always grow, with any quorum of nodes and any counters.
 
 use redlock::{Cause, FencingToken, LockError, Redlock};
-use testkit::{RedisServer, Restart};
+use testkit::{PATIENCE, RedisServer, Restart};
 
 use crate::support::counters::counter_life;
 use crate::support::{
-    SECOND, command, connected, impatient, lock_keys, millis, over, scripts_run, warm_up,
+    SECOND, command, connected, impatient, lock_keys, long_lived, millis, over, scripts_run,
+    warm_up,
 };
 
 const ACQUISITIONS: usize = 1_400;
@@ -46,7 +47,7 @@ async fn tokens_under_rotation(
         servers[node].resume().await.unwrap();
     }
     for handle in &handles {
-        assert!(handle.close(10 * SECOND).await);
+        assert!(handle.close(PATIENCE).await);
     }
     tokens
 }
@@ -141,7 +142,7 @@ async fn several_resources_share_one_token_above_all_of_theirs() {
     guard.release().await.unwrap();
     let guard = redlock.lock("plain").await.unwrap();
     assert!(guard.fence() > token, "its counter has moved too");
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     for key in ["redlock:fence:user:{7}", "redlock:fence:{plain}"] {
         let left = command(&servers[0], &["TTL", key]).await.int().unwrap();
         assert!(left > 23 * 3600, "{key} expires with its last use: {left}");
@@ -151,7 +152,7 @@ async fn several_resources_share_one_token_above_all_of_theirs() {
 #[tokio::test]
 async fn garbage_in_a_counter_is_that_nodes_error() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let counter = "redlock:fence:{job}";
     for garbage in [
         "soup",
@@ -173,10 +174,7 @@ async fn garbage_in_a_counter_is_that_nodes_error() {
             "{garbage}: {error}"
         );
         assert!(nodes[0].detail.contains(counter), "{garbage}: {error}");
-        testkit::eventually(5 * SECOND, || async {
-            lock_keys(&servers).await.is_empty()
-        })
-        .await;
+        testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
     }
     for server in &servers {
         command(server, &["DEL", counter]).await;
@@ -250,7 +248,7 @@ async fn a_lock_and_its_release_cost_one_command_each_at_most() {
         .release()
         .await
         .unwrap();
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     let mut before = Vec::new();
     for server in &servers {
         before.push(scripts_run(server).await);
@@ -259,7 +257,7 @@ async fn a_lock_and_its_release_cost_one_command_each_at_most() {
         let guard = redlock.lock("order:42").renew(false).await.unwrap();
         guard.release().await.unwrap();
     }
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     for (server, before) in servers.iter().zip(before) {
         let sent = scripts_run(server).await - before;
         // Every five seconds, a client tells the node its `max_ttl`.
@@ -299,15 +297,15 @@ async fn a_write_back_is_paid_once() {
     )
     .await;
     // If the node with the large counter answers last, its token is not needed, and is not written back.
-    testkit::eventually(10 * SECOND, || async {
+    testkit::eventually(|| async {
         redlock.lock("job").await.unwrap().release().await.unwrap();
-        assert!(redlock.close(5 * SECOND).await);
+        assert!(redlock.close(PATIENCE).await);
         counters_agree(&servers).await
     })
     .await;
     let before = scripts_run(&servers[1]).await;
     redlock.lock("job").await.unwrap().release().await.unwrap();
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(
         scripts_run(&servers[1]).await - before,
         2,

@@ -16,7 +16,7 @@ use crate::support::counters::{
 };
 use crate::support::full_node::fill;
 use crate::support::sentinels::{three_sentinels_of, url_of};
-use crate::support::{SECOND, command, connected, over, renewed, unguarded};
+use crate::support::{command, connected, over, renewed, unguarded};
 
 const TTL: Duration = Duration::from_secs(10);
 
@@ -89,9 +89,9 @@ async fn a_heal_and_a_write_back_leave_short_counters() {
         redlock.lock("written").await.unwrap(),
         redlock.lock_shared("read").await.unwrap(),
     ];
-    eventually(30 * SECOND, async || counters(&servers[0]).await == 2).await;
+    eventually(async || counters(&servers[0]).await == 2).await;
     command(&servers[0], &["FLUSHALL"]).await;
-    eventually(30 * SECOND, async || counters(&servers[0]).await == 2).await;
+    eventually(async || counters(&servers[0]).await == 2).await;
     for name in ["written", "read"] {
         assert_short(&servers[0], name, TTL).await;
     }

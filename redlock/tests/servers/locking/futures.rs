@@ -2,10 +2,10 @@
 
 use futures_util::future::join_all;
 use redlock::{Guard, LockError};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 use tokio::task::JoinSet;
 
-use crate::support::{SECOND, connected, lock_keys, over};
+use crate::support::{SECOND, connected, lock_keys, long_lived, over};
 
 #[tokio::test]
 async fn requests_can_be_spawned_and_joined_as_they_are() {
@@ -19,7 +19,7 @@ async fn requests_can_be_spawned_and_joined_as_they_are() {
     guards.extend(set.join_all().await);
     guards.extend(join_all(["d", "e"].map(|name| redlock.lock(name))).await);
     guards.push(
-        tokio::time::timeout(5 * SECOND, redlock.lock("f"))
+        tokio::time::timeout(PATIENCE, redlock.lock("f"))
             .await
             .unwrap(),
     );
@@ -45,10 +45,10 @@ fn a_runtime_blocks_on_a_request_as_it_is() {
 #[tokio::test]
 async fn a_request_that_is_never_polled_locks_nothing() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let request = redlock.lock("a");
     drop(redlock.lock("b").await.unwrap());
     drop(request);
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use testkit::RedisServer;
 
 use crate::support::queue::{assert_free, holder, with_tokens};
-use crate::support::{SECOND, connected, millis, over, scripts_run};
+use crate::support::{LONG_TTL, long_lived, millis, over, scripts_run};
 
 #[tokio::test]
 async fn the_first_task_to_ask_is_served_first() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
     let mut served = tokio::task::JoinSet::new();
     let turns = Arc::new(AtomicU64::new(0));
@@ -37,7 +37,7 @@ async fn the_first_task_to_ask_is_served_first() {
 #[tokio::test]
 async fn a_long_line_is_served_with_few_commands_and_growing_tokens() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let mut before = 0;
     for server in &servers {
         before += scripts_run(server).await;
@@ -71,22 +71,26 @@ async fn a_long_line_is_served_with_few_commands_and_growing_tokens() {
         after - before
     );
     // A client from another process still gets a larger token.
-    let guard = connected(&servers).await.lock("order:42").await.unwrap();
+    let guard = long_lived(&servers).await.lock("order:42").await.unwrap();
     assert!(guard.fence().get() > last.load(Ordering::SeqCst));
 }
 
 #[tokio::test]
 async fn another_ttl_is_asked_of_the_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers).max_ttl(60 * SECOND).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(LONG_TTL)
+        .max_ttl(3 * LONG_TTL)
+        .build()
+        .unwrap();
     let first = with_tokens(&redlock, "order:42").await;
     let value = holder(&redlock, "order:42").await;
-    let waiter = tokio::spawn(redlock.lock("order:42").ttl(30 * SECOND).into_future());
+    let waiter = tokio::spawn(redlock.lock("order:42").ttl(3 * LONG_TTL).into_future());
     tokio::task::yield_now().await;
     first.release().await.unwrap();
     let second = waiter.await.unwrap().unwrap();
     assert_ne!(holder(&redlock, "order:42").await, value, "another claim");
-    assert!(second.validity() > 20 * SECOND);
+    assert!(second.validity() > 2 * LONG_TTL);
     drop(second);
     assert_free(&redlock, &servers).await;
 }
@@ -94,7 +98,7 @@ async fn another_ttl_is_asked_of_the_nodes() {
 #[tokio::test]
 async fn other_keys_are_asked_of_the_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let first = with_tokens(&redlock, "sku:1").await;
     let value = holder(&redlock, "sku:1").await;
     let both = tokio::spawn(redlock.lock(["sku:1", "sku:2"]).into_future());
@@ -119,7 +123,7 @@ async fn other_keys_are_asked_of_the_nodes() {
 #[tokio::test]
 async fn a_floor_above_the_tokens_left_is_asked_of_the_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let first = with_tokens(&redlock, "order:42").await;
     let floor = first.fence().get() + 1_000_000_000;
     let waiter = tokio::spawn(redlock.lock("order:42").fence_floor(floor).into_future());

@@ -6,9 +6,9 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use redlock::LossReason;
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, command, connected, lock_keys, millis};
+use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis};
 
 #[tokio::test]
 async fn readers_keep_every_writer_out_and_writers_every_reader() {
@@ -81,7 +81,7 @@ async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
     // One server after the other loses its data, and gets the readers back with the next renewal.
     for server in &servers {
         command(server, &["FLUSHALL"]).await;
-        testkit::eventually(5 * SECOND, || async {
+        testkit::eventually(|| async {
             server
                 .command(&["GET", "catalog"])
                 .await
@@ -91,7 +91,7 @@ async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
         })
         .await;
     }
-    testkit::eventually(5 * SECOND, || async { start.elapsed() > 2 * ttl }).await;
+    testkit::eventually(|| async { start.elapsed() > 2 * ttl }).await;
     assert!(readers.iter().all(|reader| reader.is_valid()));
     let inspection = one.inspect("catalog").await;
     assert_eq!(inspection.holder().as_deref(), Some("redlock:shared"));
@@ -106,17 +106,14 @@ async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
             "what is gone everywhere does not come back"
         );
     }
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 /// Without the writer's mark the readers would never leave the lock free.
 #[tokio::test]
 async fn a_waiting_writer_is_served_while_readers_come_and_go() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let managers = [connected(&servers).await, connected(&servers).await];
+    let managers = [long_lived(&servers).await, long_lived(&servers).await];
     let is_served = AtomicBool::new(false);
     let readers = managers.iter().cycle().take(8).map(async |redlock| {
         while !is_served.load(SeqCst) {
@@ -137,10 +134,7 @@ async fn a_waiting_writer_is_served_while_readers_come_and_go() {
     };
     tokio::join!(join_all(readers), writer);
     for redlock in managers {
-        assert!(redlock.close(5 * SECOND).await);
+        assert!(redlock.close(PATIENCE).await);
     }
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }

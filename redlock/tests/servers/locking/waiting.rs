@@ -52,10 +52,10 @@ async fn without_waiters_nothing_is_listened_to() {
     let before = listeners().await;
     let guard = redlock.lock("order:42").await.unwrap();
     let waiter = queued(&other, "order:42").await;
-    testkit::eventually(5 * SECOND, || async { listeners().await != before }).await;
+    testkit::eventually(|| async { listeners().await != before }).await;
     waiter.abort();
     let _ = waiter.await;
-    testkit::eventually(5 * SECOND, || async { listeners().await == before }).await;
+    testkit::eventually(|| async { listeners().await == before }).await;
     assert!(matches!(
         redlock.inspect("order:42").await.nodes[0].state,
         NodeState::Held { .. }
@@ -70,10 +70,7 @@ async fn refused_locks_are_not_released() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (holder, other) = (connected(&servers).await, connected(&servers).await);
     let _guard = holder.lock("order:42").renew(false).await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        crate::support::lock_keys(&servers).await.len() == 3
-    })
-    .await;
+    testkit::eventually(|| async { crate::support::lock_keys(&servers).await.len() == 3 }).await;
     let all = async || {
         let mut run = 0;
         for server in &servers {

@@ -1,10 +1,10 @@
 //! Users, passwords and permissions, and the errors about them: they name each node, and show no secrets.
 
 use redlock::{Cause, LockError};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::users::{rules_of_the_guide, user};
-use crate::support::{SECOND, command, failures, lock_keys, take_many, unguarded};
+use crate::support::{LONG_TTL, SECOND, command, failures, lock_keys, take_many, unguarded};
 
 fn url(server: &RedisServer, user: &str) -> String {
     format!("redis://{user}@{}", server.addr())
@@ -14,9 +14,14 @@ fn url(server: &RedisServer, user: &str) -> String {
 async fn a_user_with_the_documented_commands_can_do_everything() {
     let server = RedisServer::start().await.unwrap();
     let url = user(&server, &rules_of_the_guide()).await;
-    let redlock = unguarded().nodes([&url]).build().unwrap();
+    let redlock = unguarded()
+        .nodes([&url])
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     let guard = redlock.lock(["a", "b"]).await.unwrap();
-    guard.extend(2 * SECOND).await.unwrap();
+    guard.extend(LONG_TTL).await.unwrap();
     let held = redlock.inspect("a").await.to_string();
     assert!(held.contains("held by"), "{held}");
     let refused = redlock.try_lock("a").await;
@@ -24,7 +29,12 @@ async fn a_user_with_the_documented_commands_can_do_everything() {
         matches!(refused, Err(LockError::Contended { .. })),
         "{refused:?}"
     );
-    let other = unguarded().nodes([&url]).build().unwrap();
+    let other = unguarded()
+        .nodes([&url])
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     let listeners = async || {
         format!(
             "{:?}",
@@ -33,12 +43,12 @@ async fn a_user_with_the_documented_commands_can_do_everything() {
     };
     let before = listeners().await;
     let waiting = tokio::spawn(other.lock("a").into_future());
-    testkit::eventually(5 * SECOND, async || listeners().await != before).await;
+    testkit::eventually(async || listeners().await != before).await;
     guard.release().await.unwrap();
     drop(waiting.await.unwrap().unwrap());
     // The requests of a burst share calls.
     drop(take_many(&redlock, 500).await);
-    assert!(redlock.close(5 * SECOND).await && other.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await && other.close(PATIENCE).await);
     assert_eq!(lock_keys(std::slice::from_ref(&server)).await, [""; 0]);
     let denied = command(&server, &["ACL", "LOG"]).await;
     let asked = format!("{denied:?}");
@@ -63,7 +73,7 @@ async fn a_missing_permission_is_named_and_locks_work_once_it_is_granted() {
     assert_eq!(nodes[0].cause, Cause::Auth);
     assert!(nodes[0].detail.contains("+pexpire"), "{nodes:?}");
     command(&server, &["ACL", "SETUSER", "locks", "+pexpire"]).await;
-    testkit::eventually(30 * SECOND, async || redlock.try_lock("job").await.is_ok()).await;
+    testkit::eventually(async || redlock.try_lock("job").await.is_ok()).await;
 }
 
 #[tokio::test]

@@ -8,14 +8,13 @@ use futures_util::future::join_all;
 use redlock::node::suite::ask;
 use redlock::node::{Claim, Request};
 use redlock::{Cause, FencingToken, RedisNode};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::SECOND;
+use crate::support::LONG_TTL;
 
 /// A few more requests than may wait for one node.
 const BACKLOG: usize = 16 * 1024;
 const RENEWALS: usize = 8 * 1024;
-const TTL: Duration = Duration::from_secs(60);
 
 fn claim(number: usize) -> Arc<Claim> {
     Arc::new(Claim::new(
@@ -27,7 +26,7 @@ fn claim(number: usize) -> Arc<Claim> {
 fn acquire(number: usize) -> Request {
     Request::Acquire {
         claim: claim(number),
-        ttl: TTL,
+        ttl: LONG_TTL,
         proposal: FencingToken::new(1).unwrap(),
         span: 1,
     }
@@ -36,7 +35,7 @@ fn acquire(number: usize) -> Request {
 fn extend(number: usize) -> Request {
     Request::Extend {
         claim: claim(number),
-        ttl: TTL,
+        ttl: LONG_TTL,
         token: FencingToken::new(1).unwrap(),
     }
 }
@@ -46,7 +45,7 @@ fn release(number: usize) -> Request {
         claim: claim(number),
         notify: false,
         keep: Duration::ZERO,
-        ttl: TTL,
+        ttl: LONG_TTL,
     }
 }
 
@@ -82,7 +81,7 @@ async fn past_its_backlog_a_node_is_left_out_and_renewals_and_releases_are_not()
         .map(|number| ask(&node, release(number)))
         .collect();
     server.resume().await.unwrap();
-    let released = tokio::time::timeout(20 * SECOND, join_all(released))
+    let released = tokio::time::timeout(PATIENCE, join_all(released))
         .await
         .unwrap();
     assert!(

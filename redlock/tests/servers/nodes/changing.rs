@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use redlock::{Builder, Guard, Redlock, RestartGuard};
-use testkit::{Proxy, RedisServer, Restart, eventually};
+use testkit::{Proxy, RedisServer, Restart, eventually_within};
 use tokio::time::sleep;
 
 use crate::support::rollouts::{are_both_valid, clients_of, contend, overlaps, reaching};
@@ -167,7 +167,7 @@ async fn without_the_restart_guard_an_address_that_is_dead_for_w_never_gives_two
 async fn a_replacement_that_has_been_up_for_long_gives_two_leases() {
     let nodes = Moving::start(RestartGuard::MaxTtl).await;
     // On a slow machine the first lease can be over before the second one begins.
-    eventually(120 * SECOND, || async {
+    eventually_within(120 * SECOND, || async {
         nodes.lead_to(0);
         let before = last_lease(&nodes.client(0)).await;
         nodes.lead_to(1);

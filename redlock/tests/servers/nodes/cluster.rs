@@ -9,10 +9,10 @@ use redis::cluster::ClusterClient;
 use redis::cluster_async::ClusterConnection;
 use redis::{Cmd, Pipeline, RedisFuture, Value};
 use redlock::{Guard, RedisNode, Redlock};
-use testkit::{RedisBuilder, RedisCluster, RedisServer, Restart, eventually};
+use testkit::{PATIENCE, RedisBuilder, RedisCluster, RedisServer, Restart, eventually};
 use tokio::sync::watch;
 
-use crate::support::{SECOND, command, lock_keys, millis, renewed, unguarded, warm_up};
+use crate::support::{LONG_TTL, SECOND, command, lock_keys, millis, renewed, unguarded, warm_up};
 
 /// A name on each shard. Their slots are 3300, 7365 and 15495.
 const NAMES: [&str; 3] = ["b", "c", "a"];
@@ -69,7 +69,8 @@ async fn only_the_names_of_a_hung_shard_suffer() {
     for guard in others {
         guard.release().await.unwrap();
     }
-    assert!(redlock.close(5 * SECOND).await);
+    // The limit is below the ttl of 10 s, so that the keys cannot expire instead.
+    assert!(redlock.close(8 * SECOND).await);
     assert_eq!(lock_keys(cluster.shards()).await, [""; 0]);
 }
 
@@ -113,7 +114,7 @@ async fn only_the_names_of_a_shard_that_loads_its_data_suffer() {
         info.is_ok_and(|info| info.text().unwrap().contains("\nloading:1"))
     };
     let meanwhile = async {
-        eventually(10 * SECOND, is_loading).await;
+        eventually(is_loading).await;
         for client in [&redlock, &manager(&cluster)] {
             for _ in 0..20 {
                 let error = client.try_lock("{b}:new").await.unwrap_err();
@@ -168,7 +169,7 @@ async fn a_lease_moves_with_its_slot() {
         let nodes = command(&cluster.shards()[0], &["CLUSTER", "NODES"]).await;
         nodes.text().unwrap().contains(" 7365 ")
     };
-    eventually(20 * SECOND, has_heard).await;
+    eventually(has_heard).await;
     let error = rival.try_lock("c").await.unwrap_err();
     assert!(error.is_contended(), "{error}");
     join_all(guards.iter().map(renewed)).await;
@@ -288,6 +289,8 @@ async fn other_names_overtake_a_slow_acquire_but_its_release_does_not() {
     let redlock = unguarded()
         .node(node)
         .node_timeout(10 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     tokio::select! {
@@ -299,6 +302,6 @@ async fn other_names_overtake_a_slow_acquire_but_its_release_does_not() {
     }
     stage.send_replace(Stage::LetGo);
     reached(&stage, Stage::Answered).await;
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(cluster.shards()).await, [""; 0]);
 }

@@ -79,7 +79,7 @@ async fn a_primary_with_a_replica() {
         &["REPLICAOF", "127.0.0.1", &primary.port().to_string()],
     )
     .await;
-    testkit::eventually(20 * SECOND, async || {
+    testkit::eventually(async || {
         let info = primary.command(&["INFO", "replication"]).await;
         matches!(info, Ok(Reply::Text(text)) if String::from_utf8_lossy(&text).contains("state=online"))
     })

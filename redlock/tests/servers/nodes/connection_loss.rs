@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use redlock::{Cause, LockError, Redlock, RestartGuard};
-use testkit::{Proxy, RedisServer};
+use testkit::{PATIENCE, Proxy, RedisServer};
 
 use crate::support::{
-    SECOND, command, commands_run, connected, impatient, is_redis_6, logs, millis, status,
+    LONG_TTL, SECOND, command, commands_run, connected, impatient, is_redis_6, logs, millis, status,
 };
 
 /// The kernel's code for a connection with a keep-alive timer.
@@ -31,7 +31,7 @@ async fn an_idle_connection_keeps_itself_alive() {
             .map(|words| words[5].to_owned())
             .collect()
     };
-    testkit::eventually(5 * SECOND, async || {
+    testkit::eventually(async || {
         let timers = timers();
         timers.len() == 2 && timers.iter().all(|timer| timer.starts_with(KEEPALIVE))
     })
@@ -62,7 +62,7 @@ async fn a_connection_that_the_server_closed_is_replaced_before_it_is_needed() {
         "script|load"
     };
     let loaded = async || commands_run(&server, name).await == 2;
-    testkit::eventually(8 * SECOND, loaded).await;
+    testkit::eventually(loaded).await;
     drop(
         redlock
             .try_lock("order:42")
@@ -88,7 +88,7 @@ async fn connections_that_are_closed_when_idle_cost_no_lock_and_no_warning() {
         .nodes(&urls)
         .node_timeout(2 * SECOND)
         .restart_guard(RestartGuard::Off);
-    let redlock = builder.build().unwrap();
+    let redlock = builder.ttl(LONG_TTL).max_ttl(LONG_TTL).build().unwrap();
     crate::support::warm_up(&redlock).await;
     for round in 0..12 {
         tokio::time::sleep(millis(600)).await;
@@ -104,7 +104,7 @@ async fn connections_that_are_closed_when_idle_cost_no_lock_and_no_warning() {
         proxies.iter().for_each(Proxy::reset_connections);
         guard.release().await.unwrap();
     }
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(
         crate::support::lock_keys(&servers).await,
         Vec::<String>::new()
@@ -128,10 +128,7 @@ async fn a_connection_that_stalls_is_given_up_and_replaced() {
     };
     assert_eq!(cause().await.cause, Cause::Timeout);
     // Later the node counts as down, and requests fail without waiting for the node timeout.
-    testkit::eventually(20 * SECOND, async || {
-        status(&redlock, &servers[0].url()).is_some()
-    })
-    .await;
+    testkit::eventually(async || status(&redlock, &servers[0].url()).is_some()).await;
     assert!(!cause().await.detail.contains("node_timeout"));
     servers[0].resume().await.unwrap();
     redlock

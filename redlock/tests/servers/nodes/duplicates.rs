@@ -26,7 +26,7 @@ async fn a_lease_that_was_won_on_distinct_servers_stays_and_no_server_votes_twic
         .unwrap();
     let guard = redlock.lock("job").await.unwrap();
     proxy.set(Mode::Forward);
-    testkit::eventually(20 * SECOND, async || {
+    testkit::eventually(async || {
         matches!(status(&redlock, &alias), Some(Cause::SameServer { .. }))
     })
     .await;
@@ -53,10 +53,7 @@ async fn a_job_that_has_started_runs_to_its_end_and_both_urls_are_named() {
     proxy.set(Mode::Forward);
     // A renewal runs PTTL once. Five of them take longer than the ttl.
     let before = commands_run(&servers[1], "pttl").await;
-    testkit::eventually(30 * SECOND, async || {
-        commands_run(&servers[1], "pttl").await >= before + 5
-    })
-    .await;
+    testkit::eventually(async || commands_run(&servers[1], "pttl").await >= before + 5).await;
     notes.end();
     let ended = ended(child).await;
     assert_status(&ended, 0);

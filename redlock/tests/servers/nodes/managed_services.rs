@@ -3,11 +3,13 @@
 
 use futures_util::future::try_join_all;
 use redlock::{Cause, LockError, Redlock, RestartGuard};
-use testkit::{RedisCluster, RedisServer, Restart};
+use testkit::{PATIENCE, RedisCluster, RedisServer, Restart};
 use tracing::Level;
 
 use crate::support::managed::{rewriting, sharded_database};
-use crate::support::{SECOND, command, lock_keys, logs, over, status, unguarded, warm_up};
+use crate::support::{
+    LONG_TTL, SECOND, command, lock_keys, logs, over, status, unguarded, warm_up,
+};
 
 /// Three clusters of one shard each, as managed services offer them.
 async fn clusters_of_one_shard() -> Vec<RedisServer> {
@@ -18,7 +20,11 @@ async fn clusters_of_one_shard() -> Vec<RedisServer> {
 #[tokio::test]
 async fn a_cluster_of_one_shard_works_as_a_plain_server() {
     let servers = clusters_of_one_shard().await;
-    let redlock = over(&servers).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     warm_up(&redlock).await;
     for order in 0..100 {
         // The guard is dropped, so its release travels with the next acquire.
@@ -28,7 +34,7 @@ async fn a_cluster_of_one_shard_works_as_a_plain_server() {
         (0..200).map(|order| redlock.lock(format!("order:{order}")).into_future()),
     );
     let guards: Vec<_> = all.await.into_iter().map(Result::unwrap).collect();
-    futures_util::future::join_all(guards.iter().map(|guard| guard.extend(9 * SECOND)))
+    futures_util::future::join_all(guards.iter().map(|guard| guard.extend(LONG_TTL)))
         .await
         .into_iter()
         .for_each(Result::unwrap);
@@ -48,14 +54,19 @@ async fn a_cluster_of_one_shard_works_as_a_plain_server() {
         error.to_string().contains("need a common hash tag"),
         "{error}"
     );
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
 }
 
 #[tokio::test]
 async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_call() {
     let (server, proxy) = sharded_database().await;
     let url = format!("redis://{}", proxy.addr());
-    let redlock = unguarded().nodes([url]).build().unwrap();
+    let redlock = unguarded()
+        .nodes([url])
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     let burst = async |prefix: &str| -> Vec<_> {
         let requests = (0..30).map(|number| redlock.try_lock(format!("{prefix}:{number}")));
         try_join_all(requests).await.unwrap()
@@ -67,7 +78,7 @@ async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_cal
     warm_up(&redlock).await;
     command(&server, &["CONFIG", "RESETSTAT"]).await;
     guards.extend(burst("second").await);
-    let renewals = guards.iter().map(|guard| guard.extend(9 * SECOND));
+    let renewals = guards.iter().map(|guard| guard.extend(LONG_TTL));
     try_join_all(renewals).await.unwrap();
     let errors = command(&server, &["INFO", "errorstats"]).await;
     assert!(!errors.text().unwrap().contains("CROSSSLOT"), "{errors:?}");
@@ -76,7 +87,7 @@ async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_cal
     let error = redlock.lock(["a", "b"]).await.unwrap_err().to_string();
     assert!(error.contains("need a common hash tag"), "{error}");
     drop(guards);
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&[server]).await, [""; 0]);
 }
 
@@ -144,10 +155,8 @@ async fn restarts_of_a_service_without_a_run_id_are_noticed() {
         .await
         .unwrap();
     server.restart(Restart::Empty).await.unwrap();
-    testkit::eventually(5 * SECOND, async || {
-        matches!(status(&redlock, &url), Some(Cause::Quarantined { .. }))
-    })
-    .await;
+    testkit::eventually(async || matches!(status(&redlock, &url), Some(Cause::Quarantined { .. })))
+        .await;
     assert!(
         redlock.ready(10 * SECOND).await,
         "{:?}",

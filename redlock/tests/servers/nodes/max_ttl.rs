@@ -77,7 +77,7 @@ async fn clients_with_different_longest_leases_are_warned_once() {
             })
             .collect()
     };
-    testkit::eventually(10 * SECOND, async || warnings().len() == 2).await;
+    testkit::eventually(async || warnings().len() == 2).await;
     tokio::time::sleep(6 * SECOND).await;
     assert_eq!(warnings().len(), 2, "{:#?}", warnings());
 }
@@ -107,7 +107,7 @@ async fn a_user_who_may_not_use_the_key_of_the_longest_lease_can_lock() {
         .release()
         .await
         .unwrap();
-    testkit::eventually(10 * SECOND, async || !logs::about(&server.url()).is_empty()).await;
+    testkit::eventually(async || !logs::about(&server.url()).is_empty()).await;
     let lines = logs::about(&server.url());
     assert!(
         lines.len() == 1 && lines[0].1.contains("redlock:max_ttl is not permitted"),

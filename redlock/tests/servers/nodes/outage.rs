@@ -1,7 +1,7 @@
 //! Nodes that hang, die or come back, and the errors about them.
 
 use redlock::{Cause, LockError};
-use testkit::{RedisServer, Restart};
+use testkit::{PATIENCE, RedisServer, Restart};
 
 use crate::support::{SECOND, connected, impatient, millis};
 
@@ -12,7 +12,7 @@ async fn two_dead_nodes_of_four_are_an_answer() {
     for server in &servers[..2] {
         server.kill().await.unwrap();
     }
-    let error = tokio::time::timeout(5 * SECOND, redlock.try_lock("order:42"))
+    let error = tokio::time::timeout(PATIENCE, redlock.try_lock("order:42"))
         .await
         .unwrap();
     assert!(

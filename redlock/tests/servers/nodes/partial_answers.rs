@@ -82,7 +82,7 @@ async fn a_lock_waits_on_after_an_answer_was_cut_off_behind_the_login() {
             .node_timeout(2 * SECOND);
         let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
         let freeing = async {
-            eventually(30 * SECOND, || async { has_cut.load(Ordering::SeqCst) }).await;
+            eventually(|| async { has_cut.load(Ordering::SeqCst) }).await;
             command(&server, &["DEL", "order:42"]).await;
         };
         let (guard, ()) = tokio::join!(redlock.lock("order:42").wait(30 * SECOND), freeing);

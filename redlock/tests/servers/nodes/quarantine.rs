@@ -15,7 +15,7 @@ async fn guarded(servers: &[RedisServer], ttl: Duration) -> Redlock {
         .restart_guard(RestartGuard::MaxTtl)
         .build()
         .unwrap();
-    testkit::eventually(30 * SECOND, || async {
+    testkit::eventually(|| async {
         redlock
             .preflight()
             .await
@@ -97,7 +97,7 @@ async fn without_the_guard_three_of_five_restarted_empty_let_a_second_holder_in(
         .await
         .unwrap();
     restart_empty(&servers[..3]).await;
-    testkit::eventually(3 * SECOND, || async { other.try_lock("job").await.is_ok() }).await;
+    testkit::eventually(|| async { other.try_lock("job").await.is_ok() }).await;
     assert!(guard.is_valid());
 }
 
@@ -193,11 +193,8 @@ async fn a_change_of_role_is_seen_under_steady_traffic() {
     };
     let port = servers[1].port().to_string();
     command(&servers[0], &["REPLICAOF", "127.0.0.1", &port]).await;
-    testkit::eventually(10 * SECOND, async || cause().await == Some(Cause::Replica)).await;
+    testkit::eventually(async || cause().await == Some(Cause::Replica)).await;
     command(&servers[0], &["REPLICAOF", "NO", "ONE"]).await;
-    testkit::eventually(20 * SECOND, async || {
-        matches!(cause().await, Some(Cause::Quarantined { .. }))
-    })
-    .await;
-    testkit::eventually(10 * SECOND, async || cause().await.is_none()).await;
+    testkit::eventually(async || matches!(cause().await, Some(Cause::Quarantined { .. }))).await;
+    testkit::eventually(async || cause().await.is_none()).await;
 }

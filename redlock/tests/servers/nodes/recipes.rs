@@ -27,10 +27,7 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
     let ttl = 60 * SECOND;
     let redlock = builder.ttl(ttl).max_ttl(ttl).build().unwrap();
     let guard = redlock.lock("import").await.unwrap();
-    eventually(30 * SECOND, || async {
-        lock_keys(&servers).await.len() == 3
-    })
-    .await;
+    eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
 
     std::fs::write(notes.path("password"), "second\n").unwrap();
     for server in &servers {
@@ -43,7 +40,7 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
         assert_eq!(killed.int(), Some(1));
     }
 
-    eventually(30 * SECOND, || async { guard.extend(ttl).await.is_ok() }).await;
+    eventually(|| async { guard.extend(ttl).await.is_ok() }).await;
     let other = over(&servers).build().unwrap();
     assert!(other.try_lock("import").await.unwrap_err().is_contended());
     guard.release().await.unwrap();
@@ -84,10 +81,7 @@ async fn after_ready_the_status_shows_a_server_that_was_never_reached() {
     let url = format!("redis://{}", port.addr());
     let redlock = unguarded().nodes([&url]).build().unwrap();
     assert!(!redlock.ready(SECOND).await);
-    eventually(30 * SECOND, || async {
-        !redlock.node_failures().is_empty()
-    })
-    .await;
+    eventually(|| async { !redlock.node_failures().is_empty() }).await;
     assert_eq!(redlock.node_status(), [(url, Some(Cause::Refused))]);
 }
 

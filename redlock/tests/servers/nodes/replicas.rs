@@ -43,12 +43,9 @@ async fn a_node_that_is_connected_to_a_replica_looks_for_its_server_again() {
         let outcome = redlock.try_lock("job").await;
         matches!(outcome, Err(LockError::Unavailable { nodes, .. }) if nodes[0].cause == Cause::Replica)
     };
-    testkit::eventually(30 * SECOND, is_replica).await;
+    testkit::eventually(is_replica).await;
     address.lead_to(servers[0].addr());
-    testkit::eventually(30 * SECOND, || async {
-        redlock.try_lock("job").await.is_ok()
-    })
-    .await;
+    testkit::eventually(|| async { redlock.try_lock("job").await.is_ok() }).await;
 }
 
 /// Both nodes were replicas when the client connected, and are promoted while it runs.

@@ -7,14 +7,14 @@ use futures_util::FutureExt as _;
 use redlock::node::suite::ask;
 use redlock::node::{Claim, Request};
 use redlock::{FencingToken, RedisNode};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, command, connected, lock_keys, over};
+use crate::support::{LONG_TTL, command, lock_keys, long_lived, over};
 
 #[tokio::test]
 async fn scripts_a_server_forgot_are_loaded_again_unnoticed() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     for round in 0..5 {
         for server in &servers {
             command(server, &["SCRIPT", "FLUSH"]).await;
@@ -23,13 +23,13 @@ async fn scripts_a_server_forgot_are_loaded_again_unnoticed() {
         for server in &servers {
             command(server, &["SCRIPT", "FLUSH"]).await;
         }
-        guard.extend(SECOND).await.unwrap();
+        guard.extend(LONG_TTL).await.unwrap();
         for server in &servers {
             command(server, &["SCRIPT", "FLUSH"]).await;
         }
         guard.release().await.unwrap();
     }
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
@@ -38,8 +38,8 @@ async fn scripts_a_server_forgot_are_loaded_again_unnoticed() {
 async fn scripts_flushed_under_load_leave_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     let workers: Vec<_> = (0..8)
@@ -63,11 +63,8 @@ async fn scripts_flushed_under_load_leave_no_key() {
         let _ = over(&servers).build().unwrap().try_lock("another").await;
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    assert!(redlock.close(10 * SECOND).await);
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    assert!(redlock.close(PATIENCE).await);
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 #[tokio::test]
@@ -92,7 +89,7 @@ async fn a_release_is_published_on_the_channel_of_its_key() {
         .unwrap();
     let mut messages = subscription.into_on_message();
     let message = futures_util::StreamExt::next(&mut messages);
-    let message = tokio::time::timeout(5 * SECOND, message)
+    let message = tokio::time::timeout(PATIENCE, message)
         .await
         .unwrap()
         .unwrap();

@@ -37,6 +37,7 @@ async fn works(servers: &[RedisServer], add_nodes: impl Fn(Builder) -> Builder) 
     renewed(&held).await;
     held.release().await.unwrap();
     for redlock in managers {
+        // The limit is well below the default ttl, so that the keys cannot expire instead.
         assert!(redlock.close(5 * SECOND).await);
     }
     assert_eq!(lock_keys(servers).await, [""; 0]);

@@ -65,9 +65,9 @@ async fn a_node_that_hangs_for_a_moment_keeps_its_connection() {
     servers[0].pause().await.unwrap();
     guard.renew_fast();
     let is_overdue = async || guard.validity() < 8 * SECOND;
-    eventually(5 * SECOND, is_overdue).await;
+    eventually(is_overdue).await;
     servers[0].resume().await.unwrap();
-    eventually(5 * SECOND, async || !is_overdue().await).await;
+    eventually(async || !is_overdue().await).await;
     assert!(commands_run(&servers[0], "hello").await > 1, "it has tried");
     assert_eq!(oldest_client().await, before);
 }

@@ -5,7 +5,7 @@ use redlock::redis::{Client, TlsCertificates};
 use tracing::Level;
 
 use crate::support::tls::TlsServer;
-use crate::support::{SECOND, failures, logs, recipes, unguarded};
+use crate::support::{failures, logs, recipes, unguarded};
 
 #[tokio::test]
 async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
@@ -38,7 +38,7 @@ async fn an_unchecked_certificate_is_in_the_log() {
     let url = format!("{}#insecure", tls.url);
     let redlock = unguarded().nodes([url]).build().unwrap();
     drop(redlock.lock("order:42").await.unwrap());
-    testkit::eventually(10 * SECOND, async || !logs::about(&tls.url).is_empty()).await;
+    testkit::eventually(async || !logs::about(&tls.url).is_empty()).await;
     let (level, text) = logs::about(&tls.url).remove(0);
     assert!(
         level == Level::WARN && text.contains("not checked"),

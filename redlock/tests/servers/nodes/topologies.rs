@@ -3,9 +3,9 @@
 use redis::cluster::ClusterClientBuilder;
 use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
-use testkit::{RedisCluster, RedisServer, Restart, Sentinel};
+use testkit::{PATIENCE, RedisCluster, RedisServer, Restart, Sentinel};
 
-use crate::support::{SECOND, over, status, unguarded};
+use crate::support::{LONG_TTL, SECOND, over, status, unguarded};
 
 /// Locks, contends, extends and releases.
 async fn smoke(redlock: &Redlock, resource: &str) {
@@ -54,7 +54,7 @@ async fn a_restart_is_noticed_with_a_client_factory_too() {
         .unwrap();
     assert!(redlock.ready(10 * SECOND).await);
     server.restart(Restart::Empty).await.unwrap();
-    testkit::eventually(5 * SECOND, async || {
+    testkit::eventually(async || {
         matches!(status(&redlock, "locks"), Some(Cause::Quarantined { .. }))
     })
     .await;
@@ -70,7 +70,12 @@ async fn a_node_that_is_a_cluster() {
         let client = ClusterClientBuilder::new(urls.clone()).retries(0).build();
         async move { client?.get_async_connection().await }
     });
-    let redlock = unguarded().node(node).build().unwrap();
+    let redlock = unguarded()
+        .node(node)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     for order in 0..20 {
         smoke(&redlock, &format!("order:{order}")).await;
     }
@@ -100,7 +105,7 @@ async fn a_node_that_is_a_cluster() {
     );
     // These nodes cannot have granted anything, so they need no release.
     smoke(&redlock, "order:42").await;
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
 }
 
 /// Most keys belong to other masters.
@@ -108,11 +113,15 @@ async fn a_node_that_is_a_cluster() {
 async fn a_master_of_a_cluster_is_asked_for_keys_of_the_other() {
     let cluster = RedisCluster::start().await.unwrap();
     let servers = cluster.shards();
-    let redlock = over(&servers[..1]).build().unwrap();
+    let redlock = over(&servers[..1])
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     for order in 0..10 {
         let _ = redlock.try_lock(format!("order:{order}")).await;
     }
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     for server in servers {
         assert!(
             !server

@@ -1,10 +1,10 @@
 //! `close` with unreachable nodes: it waits only for releases that can still arrive.
 
 use redlock::{Redlock, RestartGuard};
-use testkit::{Mode, Proxy, RedisServer};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, connected, lock_keys, millis};
+use crate::support::{LONG_TTL, SECOND, connected, lock_keys, millis};
 
 /// The dead node may still have the key after a restart, so the other nodes must not have it.
 #[tokio::test]
@@ -12,10 +12,7 @@ async fn closing_says_so_when_no_quorum_has_the_release() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.len() == 3
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
     for server in &servers[1..] {
         server.kill().await.unwrap();
     }
@@ -34,8 +31,8 @@ fn closing_outlives_the_runtime_of_a_connection() {
     let proxy = second.block_on(Proxy::start(server.addr()));
     let redlock = Redlock::builder()
         .nodes([format!("redis://{}", proxy.addr())])
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND);
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL);
     let redlock = redlock
         .node_timeout(2 * SECOND)
         .restart_guard(RestartGuard::Off)
@@ -47,7 +44,7 @@ fn closing_outlives_the_runtime_of_a_connection() {
     proxy.set(Mode::BlackHole);
     drop(guard);
     proxy.reset_connections();
-    let closing = second.spawn(async move { redlock.close(20 * SECOND).await });
+    let closing = second.spawn(async move { redlock.close(PATIENCE).await });
     std::thread::sleep(millis(100));
     drop(first);
     std::thread::sleep(millis(50));
@@ -67,8 +64,8 @@ async fn closing_waits_for_what_is_owed_until_it_has_arrived() {
     let url = format!("redis://{}", proxy.addr());
     let redlock = Redlock::builder()
         .nodes([url])
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .node_timeout(2 * SECOND);
     let redlock = redlock.restart_guard(RestartGuard::Off).build().unwrap();
     let mut guards = Vec::new();
@@ -85,7 +82,7 @@ async fn closing_waits_for_what_is_owed_until_it_has_arrived() {
     drop(guards);
     proxy.reset_connections();
     proxy.set(Mode::Delay(millis(20)));
-    assert!(redlock.close(20 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(
         lock_keys(std::slice::from_ref(&server)).await,
         Vec::<String>::new()

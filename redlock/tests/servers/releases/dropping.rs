@@ -1,17 +1,17 @@
 //! Guards and futures that are dropped in difficult moments: outside of a runtime, or after its end.
 
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, lock_keys, over};
+use crate::support::{LONG_TTL, lock_keys, over};
 
 #[test]
 fn a_guard_dropped_outside_a_runtime_releases() {
     let runtime = Runtime::new().unwrap();
     let servers = runtime.block_on(RedisServer::fleet(3)).unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     let guard = runtime
@@ -20,7 +20,7 @@ fn a_guard_dropped_outside_a_runtime_releases() {
     assert!(guard.is_valid());
     drop(guard);
     runtime.block_on(async {
-        assert!(redlock.close(5 * SECOND).await);
+        assert!(redlock.close(PATIENCE).await);
         assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
     });
 }
@@ -30,14 +30,18 @@ fn a_guard_whose_runtime_is_gone_can_be_dropped() {
     let runtime = Runtime::new().unwrap();
     let servers = runtime.block_on(RedisServer::fleet(1)).unwrap();
     let inner = Runtime::new().unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     let guard = inner
         .block_on(redlock.lock("order:42").into_future())
         .unwrap();
     drop(inner);
     assert_eq!(runtime.block_on(lock_keys(&servers)), ["order:42"]);
     drop(guard);
-    assert!(runtime.block_on(redlock.close(5 * SECOND)));
+    assert!(runtime.block_on(redlock.close(PATIENCE)));
     assert_eq!(runtime.block_on(lock_keys(&servers)), [""; 0]);
 }
 
@@ -45,18 +49,15 @@ fn a_guard_whose_runtime_is_gone_can_be_dropped() {
 async fn a_dropped_manager_still_delivers_its_releases() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     let guard = redlock.lock("order:42").await.unwrap();
     drop(redlock);
     assert!(guard.is_valid(), "a guard keeps what it needs");
     drop(guard);
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 /// The last release of a manager may be sent at the moment in which its connection is tested.
@@ -66,8 +67,8 @@ async fn managers_dropped_with_their_guards_leave_no_key() {
     for manager in 0..500 {
         drop(
             over(&servers)
-                .ttl(60 * SECOND)
-                .max_ttl(60 * SECOND)
+                .ttl(LONG_TTL)
+                .max_ttl(LONG_TTL)
                 .build()
                 .unwrap()
                 .try_lock(manager.to_string())
@@ -75,10 +76,7 @@ async fn managers_dropped_with_their_guards_leave_no_key() {
                 .unwrap(),
         );
     }
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 #[test]
@@ -86,8 +84,8 @@ fn a_release_outlives_the_runtime_of_its_connection() {
     let (first, second) = (Runtime::new().unwrap(), Runtime::new().unwrap());
     let servers = second.block_on(RedisServer::fleet(1)).unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     let guard = first
@@ -96,7 +94,7 @@ fn a_release_outlives_the_runtime_of_its_connection() {
     drop(first);
     drop(guard);
     second.block_on(async {
-        assert!(redlock.close(5 * SECOND).await);
+        assert!(redlock.close(PATIENCE).await);
         assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
     });
 }

@@ -4,22 +4,22 @@ use std::time::{Duration, Instant};
 
 use rand::RngExt;
 use redlock::LockError;
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::{
-    SECOND, connected, impatient, lock_keys, median, millis, over, seeded_rng, status,
+    LONG_TTL, SECOND, lock_keys, long_lived, median, millis, over, seeded_rng, status,
 };
 
 /// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never their release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_thousand_cycles_that_return_at_quorum_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     for cycle in 0..3_000 {
         let guard = redlock.try_lock(format!("cycle:{cycle}")).await.unwrap();
         guard.release().await.unwrap();
     }
-    assert!(redlock.close(5 * SECOND).await, "stragglers answer");
+    assert!(redlock.close(PATIENCE).await, "stragglers answer");
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
@@ -27,8 +27,8 @@ async fn three_thousand_cycles_that_return_at_quorum_leave_no_key() {
 async fn acquisitions_dropped_on_their_way_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = over(&servers)
-        .ttl(30 * SECOND)
-        .max_ttl(30 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     crate::support::warm_up(&redlock).await;
@@ -57,7 +57,7 @@ async fn acquisitions_dropped_on_their_way_leave_no_key() {
         (1..400).contains(&acquired),
         "{acquired}: the drops hit acquisitions on their way"
     );
-    assert!(redlock.close(5 * SECOND).await, "stragglers answer");
+    assert!(redlock.close(PATIENCE).await, "stragglers answer");
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
@@ -94,8 +94,8 @@ async fn a_release_is_owed_to_a_node_that_was_unreachable() {
     let proxy = testkit::Proxy::start(servers[0].addr()).await;
     let redlock = redlock::Redlock::builder()
         .nodes([format!("redis://{}", proxy.addr())])
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .restart_guard(redlock::RestartGuard::Off)
         .build()
         .unwrap();
@@ -104,17 +104,20 @@ async fn a_release_is_owed_to_a_node_that_was_unreachable() {
     drop(guard);
     proxy.reset_connections();
     proxy.set(testkit::Mode::Forward);
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 /// A late grant must be released, although its attempt has ended.
 #[tokio::test]
 async fn a_grant_that_comes_after_the_timeout_is_released() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = over(&servers)
+        .node_timeout(millis(50))
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
+    crate::support::warm_up(&redlock).await;
     for server in &servers {
         server.pause().await.unwrap();
     }
@@ -123,7 +126,7 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
     for server in &servers {
         server.resume().await.unwrap();
     }
-    assert!(redlock.close(5 * SECOND).await);
+    assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
@@ -132,15 +135,15 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
 async fn a_release_that_is_owed_is_under_way() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     let guard = redlock.lock("order:42").renew(false).await.unwrap();
     servers[0].pause().await.unwrap();
     redlock.try_lock("x").await.unwrap_err();
     let is_given_up = async || status(&redlock, &servers[0].url()).is_some();
-    testkit::eventually(20 * SECOND, is_given_up).await;
+    testkit::eventually(is_given_up).await;
     drop(guard);
     assert!(
         !redlock.close(millis(100)).await,
@@ -148,10 +151,7 @@ async fn a_release_that_is_owed_is_under_way() {
     );
     drop(redlock);
     servers[0].resume().await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 
 /// A server that is busy with another script refuses the release, and gets it again later.
@@ -159,8 +159,8 @@ async fn a_release_that_is_owed_is_under_way() {
 async fn a_release_that_a_busy_node_refused_is_sent_again() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .build()
         .unwrap();
     let guard = redlock.lock("order:42").renew(false).await.unwrap();
@@ -170,7 +170,7 @@ async fn a_release_that_a_busy_node_refused_is_sent_again() {
         tokio::spawn(
             async move { testkit::cli(address, &["EVAL", "while true do end", "0"]).await },
         );
-    testkit::eventually(5 * SECOND, || async {
+    testkit::eventually(|| async {
         matches!(servers[0].command(&["GET", "x"]).await, Ok(testkit::Reply::Error(e)) if e.starts_with("BUSY"))
     })
     .await;
@@ -178,8 +178,5 @@ async fn a_release_that_a_busy_node_refused_is_sent_again() {
     tokio::time::sleep(millis(100)).await;
     crate::support::command(&servers[0], &["SCRIPT", "KILL"]).await;
     let _ = busy.await;
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use redlock::{Guard, Redlock};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, lock_keys, own_process};
+use crate::support::{LONG_TTL, SECOND, lock_keys, own_process};
 
 const PROGRAMS: usize = 50;
 
@@ -57,7 +57,7 @@ async fn left_after_a_while(servers: &[RedisServer]) -> BTreeSet<String> {
     let started = Instant::now();
     loop {
         let left = BTreeSet::from_iter(lock_keys(servers).await);
-        if left.is_empty() || started.elapsed() > 10 * SECOND {
+        if left.is_empty() || started.elapsed() > PATIENCE {
             return left;
         }
         tokio::time::sleep(SECOND / 50).await;
@@ -70,8 +70,8 @@ async fn lock() -> (Redlock, Guard) {
         .nodes(nodes.split(','))
         .restart_guard(redlock::RestartGuard::Off);
     let redlock = builder
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .node_timeout(2 * SECOND)
         .build()
         .unwrap();

@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 use redlock::{Guard, LockRequest, Redlock};
 use testkit::{RedisServer, eventually};
 
-use crate::support::{SECOND, lock_keys, over};
+use crate::support::{LONG_TTL, lock_keys, over};
 
 thread_local! {
     static KEPT: RefCell<Option<(Guard, LockRequest, Redlock)>> = const { RefCell::new(None) };
@@ -30,15 +30,13 @@ async fn a_thread_that_ends_releases_the_locks_in_its_variables() {
     let thread = std::thread::spawn(move || {
         // Variables are dropped in the reverse order of their first use.
         KEPT.set(None);
-        let [dropped_early, redlock] = builders.map(|builder| builder.build().unwrap());
+        let [dropped_early, redlock] =
+            builders.map(|builder| builder.ttl(LONG_TTL).max_ttl(LONG_TTL).build().unwrap());
         drop(dropped_early);
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let (guard, follower) = runtime.block_on(guard_and_follower(&redlock));
         KEPT.set(Some((guard, follower, redlock)));
     });
     thread.join().unwrap();
-    eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use redlock::node::{Peers, Request, Responder};
 use redlock::{LossReason, Node, Redlock, RestartGuard, SimNode};
+use testkit::PATIENCE;
 
-use crate::support::{SECOND, millis};
+use crate::support::{LONG_TTL, SECOND, millis};
 
 /// A node that delays each heal, until a release has overtaken it or some time has passed.
 #[derive(Debug)]
@@ -66,21 +67,25 @@ async fn a_heal_is_never_sent_after_the_release_of_a_lost_lease() {
         .node(held_up)
         .node(nodes[1].clone())
         .node(nodes[2].clone());
-    let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
+    let redlock = builder
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
     let guard = redlock
         .lock("job")
-        .ttl(9 * SECOND)
         .max_hold(millis(1_500))
         .renew(false)
         .await
         .unwrap();
     nodes[0].stop();
     nodes[0].start(false);
-    guard.extend(9 * SECOND).await.unwrap();
-    testkit::eventually(2 * SECOND, async || healing.load(Ordering::SeqCst)).await;
+    guard.extend(LONG_TTL).await.unwrap();
+    testkit::eventually(async || healing.load(Ordering::SeqCst)).await;
     assert_eq!(guard.lost().await, LossReason::MaxHold);
     drop(guard);
-    assert!(redlock.close(5 * SECOND).await);
-    testkit::eventually(2 * SECOND, async || healed.load(Ordering::SeqCst)).await;
+    assert!(redlock.close(PATIENCE).await);
+    testkit::eventually(async || healed.load(Ordering::SeqCst)).await;
     assert!(nodes[0].is_empty(), "the lease was brought back");
 }

@@ -5,7 +5,6 @@ use std::os::unix::process::ExitStatusExt as _;
 use rustix::process::{Pid, Signal, kill_process};
 use testkit::{RedisServer, eventually};
 
-use crate::support::SECOND;
 use crate::support::cli::{assert_status, ended, output, state, stderr};
 use crate::support::jobs::{Jobs, kill};
 
@@ -124,9 +123,9 @@ async fn a_job_goes_on_after_a_stop_that_has_used_most_of_the_lease() {
     let (redlock, key) = (jobs.pid("redlock").await, jobs.key());
     kill("STOP", &redlock).await;
     let left = async || server.command(&["PTTL", &key]).await.unwrap().int();
-    eventually(30 * SECOND, async || left().await < Some(4_500)).await;
+    eventually(async || left().await < Some(4_500)).await;
     kill("CONT", &redlock).await;
-    eventually(30 * SECOND, async || left().await > Some(5_000)).await;
+    eventually(async || left().await > Some(5_000)).await;
     jobs.notes.end();
     assert_status(&ended(first.unwrap()).await, 0);
     assert_eq!(jobs.log(), ["started", "finished"]);

@@ -1,6 +1,6 @@
 //! The floor beside clients whose clocks are wrong.
 
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::counters::{
     MINUTE, assert_long, assert_not_ahead, counters, let_time_pass, time_of_day, token_of,
@@ -44,7 +44,7 @@ async fn a_new_process_that_is_an_hour_behind_gets_a_larger_token_after_the_coun
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let mut last = token_of(&redlock, "job").await;
-    assert!(redlock.close(MINUTE).await);
+    assert!(redlock.close(PATIENCE).await);
     for _ in 0..2 {
         for server in &servers {
             let_time_pass(server, 2 * MINUTE).await;

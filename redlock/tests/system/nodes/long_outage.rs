@@ -1,28 +1,30 @@
 //! Nodes that hang for longer than their connection is kept get their releases afterwards.
 
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, command, lock_keys, millis, over, warm_up};
+use crate::support::{LONG_TTL, SECOND, command, lock_keys, millis, over, warm_up};
 
 /// An extension and a heal reach a hanging node long after the lock was released.
 #[tokio::test]
 async fn a_late_heal_or_extend_leaves_no_key_behind() {
     let servers = RedisServer::fleet(5).await.unwrap();
     // Two nodes are down, so all others must answer in time, even on a busy machine.
-    let redlock = over(&servers).node_timeout(millis(500)).build().unwrap();
+    let redlock = over(&servers)
+        .node_timeout(millis(500))
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
+        .build()
+        .unwrap();
     warm_up(&redlock).await;
     for hang in [millis(300), 7 * SECOND] {
         let guard = redlock.lock("job").renew(false).await.unwrap();
-        testkit::eventually(5 * SECOND, || async {
-            lock_keys(&servers).await.len() == 5
-        })
-        .await;
+        testkit::eventually(|| async { lock_keys(&servers).await.len() == 5 }).await;
         command(&servers[0], &["DEL", "job"]).await;
         servers[4].pause().await.unwrap();
         // The heal of node 0 waits for node 4 until the node timeout. By then node 0 hangs too.
-        guard.extend(10 * SECOND).await.unwrap();
+        guard.extend(LONG_TTL).await.unwrap();
         servers[0].pause().await.unwrap();
-        guard.extend(10 * SECOND).await.unwrap();
+        guard.extend(LONG_TTL).await.unwrap();
         tokio::time::sleep(millis(700)).await;
         drop(guard);
         tokio::time::sleep(hang).await;
@@ -30,11 +32,8 @@ async fn a_late_heal_or_extend_leaves_no_key_behind() {
             servers[node].resume().await.unwrap();
         }
         warm_up(&redlock).await;
-        assert!(redlock.close(5 * SECOND).await);
-        testkit::eventually(2 * SECOND, || async {
-            lock_keys(&servers).await.is_empty()
-        })
-        .await;
+        assert!(redlock.close(PATIENCE).await);
+        testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
     }
 }
 
@@ -42,8 +41,8 @@ async fn a_late_heal_or_extend_leaves_no_key_behind() {
 async fn what_a_hung_node_was_asked_is_released_once_it_runs_again() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = over(&servers)
-        .ttl(60 * SECOND)
-        .max_ttl(60 * SECOND)
+        .ttl(LONG_TTL)
+        .max_ttl(LONG_TTL)
         .restart_guard(redlock::RestartGuard::Off)
         .build()
         .unwrap();
@@ -71,8 +70,5 @@ async fn what_a_hung_node_was_asked_is_released_once_it_runs_again() {
     }
     servers[4].resume().await.unwrap();
     crate::support::warm_up(&redlock).await;
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.is_empty()
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }

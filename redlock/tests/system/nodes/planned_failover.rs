@@ -4,7 +4,6 @@ use std::fs::File;
 
 use testkit::{SentinelGroup, eventually};
 
-use crate::support::SECOND;
 use crate::support::cli::{Notes, bare, ended};
 
 #[tokio::test]
@@ -20,18 +19,15 @@ async fn a_job_keeps_its_lock_through_a_planned_failover_and_the_standby_waits()
     };
     let until_told = "until [ -e stop ]; do sleep 0.1; done; echo holder >> order";
     let holder = run("holder", until_told);
-    eventually(60 * SECOND, async || {
-        group.servers[1].keys("job").await == ["job"]
-    })
-    .await;
+    eventually(async || group.servers[1].keys("job").await == ["job"]).await;
 
     group.fail_over().await;
     let standby = run("standby", "echo standby >> order");
     // The standby sees the holder on the new primary when the restart guard is over. That is longer than a lease.
-    eventually(60 * SECOND, async || !group.is_primary(0).await).await;
+    eventually(async || !group.is_primary(0).await).await;
     let check = ["preflight", "--nodes", &group.url()];
     let votes = async || bare(&check).output().await.unwrap().status.success();
-    eventually(60 * SECOND, votes).await;
+    eventually(votes).await;
     assert_eq!(notes.read("order"), "", "{}", notes.read("holder"));
 
     File::create(notes.path("stop")).unwrap();

@@ -33,7 +33,7 @@ impl Twemproxy {
         command.arg(statistics.number().to_string());
         let process = Process::spawn(command.stderr(Stdio::null())).unwrap();
         let listens = async || tokio::net::TcpStream::connect(listen).await.is_ok();
-        testkit::eventually(10 * SECOND, listens).await;
+        testkit::eventually(listens).await;
         Self {
             _process: process,
             port,
@@ -79,7 +79,7 @@ async fn locks_work_again_when_the_server_behind_twemproxy_is_back() {
     let redlock = proxy.client();
     redlock.lock("job").await.unwrap().release().await.unwrap();
     server.kill().await.unwrap();
-    testkit::eventually(5 * SECOND, async || {
+    testkit::eventually(async || {
         matches!(
             redlock.try_lock("job").await,
             Err(LockError::Unavailable { nodes, .. }) if nodes[0].cause == Cause::NotReady

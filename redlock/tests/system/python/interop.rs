@@ -5,9 +5,9 @@
 use std::process::Command;
 
 use redlock::{Builder, LockError, Redlock};
-use testkit::{Child, RedisServer};
+use testkit::{Child, PATIENCE, RedisServer};
 
-use crate::support::{SECOND, over};
+use crate::support::{LONG_TTL, SECOND, over};
 
 const POTTERY: &str = r#"
 import sys
@@ -59,7 +59,9 @@ impl Foreign {
 
 async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let ours: Redlock = family(over(&servers)).build().unwrap();
+    let ours: Redlock = family(over(&servers).ttl(LONG_TTL).max_ttl(LONG_TTL))
+        .build()
+        .unwrap();
     let theirs = Foreign::start(script, &servers);
 
     assert!(theirs.ask("acquire").await, "a free lock is theirs");
@@ -77,7 +79,7 @@ async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
         .expect("a released lock is ours");
     assert!(!theirs.ask("acquire").await, "and not theirs");
     guard.release().await.unwrap();
-    assert!(ours.close(5 * SECOND).await);
+    assert!(ours.close(PATIENCE).await);
     assert!(theirs.ask("acquire").await, "until we release it");
     assert!(theirs.ask("release").await);
 }

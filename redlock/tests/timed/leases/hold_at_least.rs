@@ -34,7 +34,7 @@ async fn a_released_lock_stays_for_the_rest_of_its_time() {
     );
     drop(next);
     assert!(other.close(5 * SECOND).await);
-    testkit::eventually(5 * SECOND, || async {
+    testkit::eventually_within(5 * SECOND, || async {
         lock_keys(&servers).await.is_empty()
     })
     .await;

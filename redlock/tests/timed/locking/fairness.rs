@@ -81,7 +81,7 @@ async fn every_task_of_four_processes_gets_its_share() {
     );
     println!("{sum} turns, {mean:.1} a task, {least} the least served: {turns:?}");
     assert!(f64::from(least) >= mean / 4.0, "{turns:?}");
-    testkit::eventually(15 * SECOND, || async {
+    testkit::eventually_within(15 * SECOND, || async {
         lock_keys(&servers).await.is_empty()
     })
     .await;

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use testkit::RedisServer;
 
 use crate::support::queue::assert_free;
-use crate::support::{SECOND, connected};
+use crate::support::{SECOND, long_lived};
 
 /// The lease is handed to a waiting task just when this task is dropped.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_waiter_that_vanishes_in_that_moment_leaks_nothing() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     for turn in 0..300_u64 {
         let guard = redlock.lock("order:42").wait(5 * SECOND).await.unwrap();
         let vanishing: Vec<_> = (0..3)

@@ -11,10 +11,7 @@ async fn closing_does_not_wait_for_a_dead_node_of_three() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async {
-        lock_keys(&servers).await.len() == 3
-    })
-    .await;
+    testkit::eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
     servers[2].kill().await.unwrap();
     drop(guard);
     let asked = Instant::now();

@@ -3,7 +3,7 @@
 mod pair;
 
 use serde_json::json;
-use testkit::eventually;
+use testkit::eventually_within;
 
 use self::pair::{Pair, Product, Replication};
 use crate::support::cluster::{ELECTION, run};
@@ -36,7 +36,7 @@ impl Instance {
     async fn until_logged(&mut self, words: &str) {
         println!("waiting for `{words}`");
         let find = || self.service.log()[self.read..].find(words);
-        eventually(ELECTION, async || find().is_some()).await;
+        eventually_within(ELECTION, async || find().is_some()).await;
         self.read += find().unwrap() + words.len();
     }
 
@@ -52,7 +52,7 @@ impl Instance {
 
     async fn until_primaries(&self, count: u8) {
         let gauge = async || self.service.figure("stock_database_primaries").await;
-        eventually(ELECTION, async || gauge().await == f64::from(count)).await;
+        eventually_within(ELECTION, async || gauge().await == f64::from(count)).await;
     }
 
     async fn try_to_sell(&self, order: &str) -> u16 {
@@ -61,7 +61,7 @@ impl Instance {
     }
 
     async fn sell(&self, order: &str) {
-        eventually(ELECTION, async || self.try_to_sell(order).await == 200).await;
+        eventually_within(ELECTION, async || self.try_to_sell(order).await == 200).await;
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use stock::operation::StockKey;
-use testkit::{RedisServer, SqlServer, eventually};
+use testkit::{RedisServer, SqlServer, eventually_within};
 
 use crate::support::backends::open;
 use crate::support::buyers::{Buyer, Buyers, Wish};
@@ -68,7 +68,7 @@ impl Sale {
 
     pub(super) async fn until_both_instances_log(&self, words: &str) {
         for instance in &self.instances {
-            eventually(ELECTION, async || instance.log().contains(words)).await;
+            eventually_within(ELECTION, async || instance.log().contains(words)).await;
         }
     }
 
@@ -94,7 +94,7 @@ impl Sale {
             for instance in &self.instances {
                 let path = format!("/v1/stocks/{variant}/0");
                 let read = async || instance.client.get(&path).await.body["version"] == count;
-                eventually(ELECTION, read).await;
+                eventually_within(ELECTION, read).await;
             }
         }
         assert_eq!(logged_orders(writer).await, sold);

@@ -47,10 +47,7 @@ async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(backend: &B
             .change(Change::new(key, Operation::Lock, records::quantity(3)))
             .await
     });
-    testkit::eventually(Duration::from_secs(5), async || {
-        nodes.iter().all(|node| !node.is_empty())
-    })
-    .await;
+    testkit::eventually(async || nodes.iter().all(|node| !node.is_empty())).await;
     for node in &nodes {
         node.stop();
         node.start(false);

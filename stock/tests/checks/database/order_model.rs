@@ -5,7 +5,6 @@
 mod model;
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use macro_rules_attribute::apply;
 use rand::rngs::StdRng;
@@ -219,7 +218,7 @@ impl Run<'_> {
         );
         self.backend.by_hand(&overdue).await;
         let expiry = HoldExpiry::new(self.backend.row_lock());
-        eventually(Duration::from_secs(30), async || {
+        eventually(async || {
             expiry.pass().await.unwrap();
             let due = "SELECT id FROM stock_holds WHERE expires_at < '2021-01-01'";
             self.backend.by_hand(due).await.is_empty()

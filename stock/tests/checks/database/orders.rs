@@ -18,7 +18,6 @@ use crate::support::program::Service;
 use crate::support::records::{fresh_order, lock_lines, make_many};
 use crate::support::service::Client;
 
-const SOON: Duration = Duration::from_secs(30);
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// One instance that shares its transactions, and one that does not.
@@ -43,7 +42,7 @@ pub(super) async fn expire_all(backend: &Backend) {
     let overdue = format!("UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000' {timed}");
     backend.by_hand(&overdue).await;
     let left = format!("SELECT id FROM stock_holds {timed}");
-    eventually(SOON, async || backend.by_hand(&left).await.is_empty()).await;
+    eventually(async || backend.by_hand(&left).await.is_empty()).await;
 }
 
 #[apply(on_every_database)]
@@ -80,7 +79,7 @@ async fn the_holds_of_one_lock_expire_in_one_request(backend: &Backend) {
             .unwrap()
             .is_some_and(|it| it.expired > 0)
     };
-    eventually(SOON, has_expired).await;
+    eventually(has_expired).await;
 
     let unlocks =
         "SELECT quantity FROM product_stock_logs WHERE action = 'unlock' ORDER BY quantity";

@@ -65,7 +65,7 @@ async fn purchases_and_limits_follow_a_variant_to_its_new_product(backend: &Back
         .await;
     let locked = "SELECT MAX(locked_stock) FROM product_stocks";
     let has_expired = async || backend.by_hand(locked).await == [Some(0)];
-    testkit::eventually(Duration::from_secs(60), has_expired).await;
+    testkit::eventually(has_expired).await;
     buy(&inventory, "open", "M", 9).await.unwrap();
     buy(&inventory, "open", "L", 3).await.unwrap();
 

@@ -16,7 +16,6 @@ use super::on_every_database;
 use crate::support::backends::Backend;
 use crate::support::records::{fresh_order, make_in_warehouses, quantity};
 
-const SOON: Duration = Duration::from_secs(30);
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// The name of the lock for which the trigger waits.
@@ -33,7 +32,7 @@ async fn pruning_keeps_an_order_that_a_lock_has_read(backend: &Backend) {
     let gate = close_gate(backend, "INSERT ON stock_customer_orders").await;
     let has_ended = Cell::new(false);
     let pruning = async {
-        eventually(SOON, async || has_session(backend, AT_THE_GATE).await).await;
+        eventually(async || has_session(backend, AT_THE_GATE).await).await;
         let pruned = prune(backend).await;
         has_ended.set(true);
         pruned
@@ -64,7 +63,7 @@ async fn a_lock_that_waits_for_pruning_begins_a_new_order(backend: &Backend) {
     let gate = close_gate(backend, "DELETE ON stock_holds").await;
     let has_ended = Cell::new(false);
     let locking = async {
-        eventually(SOON, async || has_session(backend, AT_THE_GATE).await).await;
+        eventually(async || has_session(backend, AT_THE_GATE).await).await;
         let locked = lock_one(backend, &order, key).await;
         has_ended.set(true);
         locked
@@ -190,10 +189,7 @@ async fn open_gate(
     statement: &str,
     has_ended: &Cell<bool>,
 ) {
-    eventually(SOON, async || {
-        has_ended.get() || has_session(backend, statement).await
-    })
-    .await;
+    eventually(async || has_ended.get() || has_session(backend, statement).await).await;
     gate.close().await.unwrap();
 }
 

@@ -6,7 +6,7 @@ use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 use stock::operation::StockKey;
 
 use super::on_every_server;
-use crate::support::followed::{Followed, SOON, insert, versions, write_changes};
+use crate::support::followed::{Followed, insert, versions, write_changes};
 
 #[apply(on_every_server)]
 async fn a_change_that_is_committed_late_is_delivered_late_and_once(mut shop: Followed) {
@@ -63,7 +63,7 @@ async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut shop: Follow
     let next_number = "SET autocommit = 1 /*!80003 , information_schema_stats_expiry = 0 */;
         SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'product_stock_logs'";
     let has_its_number = async || shop.backend.by_hand(next_number).await == [Some(4)];
-    testkit::eventually(SOON, has_its_number).await;
+    testkit::eventually(has_its_number).await;
     fast.execute(AssertSqlSafe(insert(2, 1))).await.unwrap();
     blocker.execute(lock_number_3).await.unwrap();
     fast.execute("COMMIT").await.unwrap();
@@ -131,7 +131,7 @@ async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
     shop.add(1).await;
     let commits = "SELECT revision FROM stock_feed WHERE name = 'head' AND numbers = '3'";
     let is_stored = async || !shop.backend.by_hand(commits).await.is_empty();
-    testkit::eventually(SOON, is_stored).await;
+    testkit::eventually(is_stored).await;
     let before = shop.backend.by_hand(commits).await;
     assert_eq!(shop.next().await, [(1, 1)]);
     let after = shop.backend.by_hand(commits).await;
@@ -153,10 +153,7 @@ async fn a_statement_that_only_reads_the_log_does_not_keep_gaps_open(mut shop: F
     let mut copier = MySqlConnection::connect(&shop.backend.url).await.unwrap();
     let copying = tokio::spawn(async move { copier.execute(AssertSqlSafe(copy)).await });
     let waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = 'User lock'";
-    testkit::eventually(SOON, async || {
-        !shop.backend.by_hand(waiting).await.is_empty()
-    })
-    .await;
+    testkit::eventually(async || !shop.backend.by_hand(waiting).await.is_empty()).await;
 
     shop.under_way(1).await.rollback().await;
     shop.add(2).await;

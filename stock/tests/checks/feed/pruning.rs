@@ -72,7 +72,7 @@ async fn a_consumer_is_told_of_what_an_older_version_has_pruned(mut shop: Follow
     shop.backend.by_hand(prune).await;
     // Until the feed knows that no transaction has the number, the cursor keeps its gap.
     let is_gone = async || shop.answer().await.status == 410;
-    testkit::eventually(SOON, is_gone).await;
+    testkit::eventually_within(SOON, is_gone).await;
 
     // Pruning by this version does not hide it.
     shop.prune_all().await;

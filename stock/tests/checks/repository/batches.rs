@@ -9,7 +9,7 @@ use stock::repository::StockRepository;
 use stock::request::{Change, MAX_CHANGES, Request, RequestId};
 use stock::store::PageSize;
 
-use super::{PATIENCE, Subject, on_concurrent_repositories, on_every_repository};
+use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{explained, fresh_key, fresh_order, make, quantity};
 
 use Operation::{Add, Lock, Reserve, Unlock};
@@ -97,7 +97,7 @@ async fn opposite_batches_do_not_lock_each_other_out(subject: &Subject) {
         }
         tasks.spawn(lock_in_this_order(repository.clone(), keys));
     }
-    tokio::time::timeout(PATIENCE, tasks.join_all())
+    tokio::time::timeout(TIME_LIMIT, tasks.join_all())
         .await
         .expect("in time");
     for key in keys {

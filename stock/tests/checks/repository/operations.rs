@@ -13,7 +13,7 @@ use stock::request::Change;
 use stock::store::Creation;
 use stock::unit_of_work::Rejection;
 
-use super::{PATIENCE, Subject, on_concurrent_repositories, on_every_repository};
+use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{explained, fresh_key, make, quantity};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
@@ -144,7 +144,7 @@ pub(crate) async fn a_rush_sells_what_there_is(subject: &Subject) {
     for (repository, number) in repositories.iter().cycle().zip(0..TASKS) {
         buyers.spawn(buy_out(repository.clone(), key, number));
     }
-    let told = tokio::time::timeout(PATIENCE, buyers.join_all())
+    let told = tokio::time::timeout(TIME_LIMIT, buyers.join_all())
         .await
         .expect("in time");
 

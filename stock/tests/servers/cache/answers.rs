@@ -4,10 +4,10 @@ use stock::cache::Settings;
 use stock::operation::{Id, Operation, StockKey};
 use stock::repository::{Level, RowLock, StockRepository};
 use stock::request::{Change, Request};
-use testkit::{Mode, Proxy, RedisServer, eventually};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON, settings};
+use crate::support::cache::{Instance, settings};
 use crate::support::records::{fresh_order, lock, make, quantity};
 use crate::support::service::Running;
 
@@ -36,7 +36,7 @@ impl Scene {
     /// Sells the only unit of a record that the reader and Redis have. Returns the request.
     async fn sell_last_unit(&self) -> (StockKey, Request) {
         let key = make(&self.reader.cached, 1).await;
-        assert!(self.reader.cached.flush(SOON).await);
+        assert!(self.reader.cached.flush(PATIENCE).await);
         let sale = Request::one(lock(key, 1));
         self.seller.cached.apply(sale.clone()).await.unwrap();
         (key, sale)
@@ -65,7 +65,7 @@ async fn an_instance_that_has_refused_a_buyer_does_not_offer_the_unit() {
         reader.cached.change(change(key)).await.unwrap_err();
         assert_eq!(available(reader, key).await, 0);
 
-        assert!(reader.cached.flush(SOON).await);
+        assert!(reader.cached.flush(PATIENCE).await);
         let third = Instance::connected(&scene.backend, &scene.redis).await;
         assert_eq!(available(&third, key).await, 0, "Redis has the new record");
     }
@@ -97,11 +97,11 @@ async fn a_service_reads_nothing_older_than_its_lists_and_logs() {
     });
     let running = running.await;
     let (client, cache) = (&running.client, running.instance.cache().unwrap());
-    assert!(cache.connected(SOON).await);
+    assert!(cache.connected(PATIENCE).await);
     let silent = RowLock::new(running.instance.store().clone());
     for variant in 1..=4 {
         client.make(variant, 1).await;
-        assert!(cache.flush(SOON).await);
+        assert!(cache.flush(PATIENCE).await);
         let sale = Request::one(lock(StockKey::new(variant, 0).unwrap(), 1));
         let shown = match variant {
             1 => "/v1/stocks?variant_id=1".to_owned(),
@@ -127,7 +127,7 @@ async fn a_sold_out_article_stays_in_the_cache_while_buyers_are_refused() {
         instance.cached.change(lock(key, 1)).await.unwrap_err();
         instance.read(key).await.level == Level::Local
     };
-    eventually(SOON, is_cached).await;
+    eventually(is_cached).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -135,7 +135,7 @@ async fn an_instance_that_is_back_tells_the_others_what_it_has_sold() {
     let scene = Scene::new().await;
     let (key, _) = scene.sell_last_unit().await;
     scene.proxy.set(Mode::Forward);
-    eventually(SOON, async || available(&scene.reader, key).await == 0).await;
+    eventually(async || available(&scene.reader, key).await == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -155,5 +155,5 @@ async fn an_instance_that_is_back_with_too_many_records_clears_the_caches() {
 
     let (key, _) = scene.sell_last_unit().await;
     scene.proxy.set(Mode::Forward);
-    eventually(3 * SOON, async || available(&scene.reader, key).await == 0).await;
+    eventually(async || available(&scene.reader, key).await == 0).await;
 }

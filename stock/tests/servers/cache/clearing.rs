@@ -1,10 +1,10 @@
 //! The cache is cleared, for example after a restore of the database.
 
 use stock::cache::{self, Settings};
-use testkit::{Mode, RedisServer, eventually};
+use testkit::{Mode, PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON, settings, version_in};
+use crate::support::cache::{Instance, settings, version_in};
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,10 +18,7 @@ async fn after_a_restore_clearing_forgets_newer_versions() {
     let key = make(&first.cached, 10).await;
     first.lock(key).await;
     first.lock(key).await;
-    eventually(SOON, || async {
-        second.read(key).await.record.version == 2
-    })
-    .await;
+    eventually(|| async { second.read(key).await.record.version == 2 }).await;
 
     // Restores the earlier state of the database.
     let variant = key.variant_id;
@@ -46,24 +43,15 @@ async fn after_a_restore_clearing_forgets_newer_versions() {
     let (generation, removed) = cache::clear(&place).await.unwrap();
     assert!(generation == 1 && removed >= 1, "{generation}, {removed}");
     for instance in [&first, &second] {
-        eventually(SOON, || async {
-            instance.read(key).await.record.version == 0
-        })
-        .await;
+        eventually(|| async { instance.read(key).await.record.version == 0 }).await;
     }
     let later = Instance::connected(&backend, &redis).await;
     assert_eq!(later.lock(key).await.version, 1);
     for instance in [&first, &second] {
-        eventually(SOON, || async {
-            instance.read(key).await.record.version == 1
-        })
-        .await;
+        eventually(|| async { instance.read(key).await.record.version == 1 }).await;
     }
     let name = format!("product_stock:g1:{}:0", key.variant_id);
-    eventually(SOON, || async {
-        version_in(&redis, &name).await == Some(1)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name).await == Some(1) }).await;
     assert_eq!(
         redis.keys("product_stock:[0-9]*:0").await,
         Vec::<String>::new()
@@ -79,12 +67,9 @@ async fn a_change_just_after_a_clearing_reaches_other_instances() {
         .unwrap();
     let reader = Instance::connected(&backend, &redis).await;
     let key = make(&reader.cached, 10).await;
-    assert!(reader.cached.flush(SOON).await);
+    assert!(reader.cached.flush(PATIENCE).await);
     let (writer, proxy) = Instance::cut_off(&backend, &redis, Settings::default().ttl).await;
     writer.lock(key).await;
     proxy.set(Mode::Forward);
-    eventually(SOON, || async {
-        reader.read(key).await.record.version == 1
-    })
-    .await;
+    eventually(|| async { reader.read(key).await.record.version == 1 }).await;
 }

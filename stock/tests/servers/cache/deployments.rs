@@ -2,7 +2,6 @@
 
 use testkit::{RedisServer, eventually};
 
-use crate::support::cache::SOON;
 use crate::support::program::{Service, run};
 
 /// A part of a password with all printable characters. It looks the same in a URL and in quotes.
@@ -28,10 +27,7 @@ async fn a_redis_with_the_records_of_another_database_is_named() {
         ];
         let service = Service::start(&[redis, own].concat()).await;
         if repository != "resident" {
-            eventually(SOON, async || {
-                service.figure("stock_cache_connected").await > 0.5
-            })
-            .await;
+            eventually(async || service.figure("stock_cache_connected").await > 0.5).await;
         }
         service
     };
@@ -46,7 +42,7 @@ async fn a_redis_with_the_records_of_another_database_is_named() {
     }
     for repository in ["redlock", "resident"] {
         let service = start("sqlite:staging.db", "0", repository).await;
-        eventually(SOON, async || service.log().contains(warning)).await;
+        eventually(async || service.log().contains(warning)).await;
         let said = service.log();
         assert!(
             said.contains("sqlite:production.db") && said.contains("sqlite:staging.db"),
@@ -99,14 +95,11 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
         ];
         let service = Service::start(&[settings(password), own].concat()).await;
         match (repository, password == &wrong) {
-            (_, true) => eventually(SOON, async || service.log().contains(UNUSABLE)).await,
+            (_, true) => eventually(async || service.log().contains(UNUSABLE)).await,
             ("redlock", _) => {
-                eventually(SOON, async || {
-                    service.figure("stock_cache_connected").await > 0.5
-                })
-                .await;
+                eventually(async || service.figure("stock_cache_connected").await > 0.5).await;
             }
-            _ => eventually(SOON, async || service.get("/readyz").await.status() == 200).await,
+            _ => eventually(async || service.get("/readyz").await.status() == 200).await,
         }
         said.push(service.log());
     }

@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::SOON;
 use crate::support::program::{Service, run};
 use crate::support::service::Client;
 
@@ -45,7 +44,7 @@ impl Site {
     async fn serve(&self, more: &[(&str, &str)]) -> (Service, Client) {
         let service = Service::start(&self.settings(more)).await;
         let is_connected = async || service.figure("stock_cache_connected").await > 0.5;
-        eventually(SOON, is_connected).await;
+        eventually(is_connected).await;
         let client = Client::new(service.url());
         (service, client)
     }
@@ -114,7 +113,7 @@ async fn a_thousand_reads_need_no_query_after_the_first_read_or_the_warm_up() {
     // An instance drops its SKUs when it learns that the cache was cleared, so it must read them after that.
     site.run(&["cache", "clear"], &[]).await;
     let (warm, client) = site.serve(&[("STOCK_CACHE_WARM", &skus.join(", "))]).await;
-    eventually(SOON, async || warm.log().contains("the cache is warm")).await;
+    eventually(async || warm.log().contains("the cache is warm")).await;
     let before = site.queries().await;
     assert_eq!(levels(&client, &page).await, first);
     assert_eq!(site.queries().await, before);
@@ -129,13 +128,13 @@ async fn a_thousand_reads_need_no_query_after_the_first_read_or_the_warm_up() {
     assert_eq!(site.queries().await, before + 1);
 }
 
-/// A cached record lasts five minutes, so only a message can bring a change within `SOON`.
+/// A cached record lasts five minutes, so only a message can bring a change within `PATIENCE`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_shows_the_sale_of_another_instance_also_after_a_rename_and_a_restore() {
     let site = Site::new(Backend::sqlite().await, &[("MUG", 0)]).await;
     let ((_first, seller), (_second, reader)) = tokio::join!(site.serve(&[]), site.serve(&[]));
     let shows = async |query: &str, expected: Value| {
-        eventually(SOON, async || levels(&reader, query).await == expected).await;
+        eventually(async || levels(&reader, query).await == expected).await;
     };
     assert_eq!(levels(&reader, "sku=MUG").await, json!([["MUG", 10]]));
     sell(&seller, 1, "MUG").await;
@@ -144,7 +143,7 @@ async fn a_read_shows_the_sale_of_another_instance_also_after_a_rename_and_a_res
     let rename = json!({"from": "MUG", "to": "CUP"});
     seller.post("/v1/skus/rename", rename).await.ok();
     sell(&seller, 2, "CUP").await;
-    eventually(SOON, async || levels(&reader, "sku=MUG").await[0][1] == 8).await;
+    eventually(async || levels(&reader, "sku=MUG").await[0][1] == 8).await;
     assert_eq!(levels(&reader, "sku=CUP").await, json!([["CUP", 8]]));
 
     // Restores the state before the sales and the rename.
@@ -160,7 +159,7 @@ async fn a_read_shows_the_sale_of_another_instance_also_after_a_rename_and_a_res
     site.run(&["cache", "clear", "--restored"], &[]).await;
     shows("sku=MUG", json!([["MUG", 10]])).await;
     assert_eq!(levels(&reader, "sku=CUP").await, json!([]));
-    eventually(SOON, async || levels(&seller, "sku=MUG").await[0][1] == 10).await;
+    eventually(async || levels(&seller, "sku=MUG").await[0][1] == 10).await;
     let cup = json!({"records": [{"sku": "CUP", "stock": 3}]});
     seller.post("/v1/stocks", cup).await.ok();
     sell(&seller, 3, "MUG").await;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use stock::cache::Settings;
-use testkit::{Mode, RedisServer, Restart, eventually};
+use testkit::{Mode, PATIENCE, RedisServer, Restart, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON, hash, name, settings, version_in};
+use crate::support::cache::{Instance, hash, name, settings, version_in};
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -16,16 +16,10 @@ async fn an_instance_reads_its_own_writes_in_any_state_of_redis() {
     let instance = Instance::connected(&backend, &redis).await;
     let key = make(&instance.cached, 10).await;
     instance.read(key).await;
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(0)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(0) }).await;
     let old = hash(&redis, &name(key)).await;
     instance.lock(key).await;
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(1)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
 
     // Redis comes back with slightly older data, as after a failover to a replica.
     redis.restart(Restart::Empty).await.unwrap();
@@ -51,19 +45,16 @@ async fn a_redis_that_is_killed_and_comes_back_is_used_again() {
     second.lock(key).await;
     assert_eq!(second.read(key).await.record.version, 1, "its own change");
     // No messages arrive. So local records are dropped, and new ones kept only for a moment.
-    eventually(SOON, || async { first.read(key).await.record.version == 1 }).await;
+    eventually(|| async { first.read(key).await.record.version == 1 }).await;
 
     redis.restart(Restart::Empty).await.unwrap();
     tokio::join!(first.hears(), second.hears());
     // Records that were committed meanwhile are written to Redis.
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(1)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
     first.read(key).await;
     second.lock(key).await;
     let reads = first.repository.reads();
-    eventually(SOON, || async { first.read(key).await.record.version == 2 }).await;
+    eventually(|| async { first.read(key).await.record.version == 2 }).await;
     assert_eq!(first.repository.reads(), reads, "Redis had it");
 }
 
@@ -82,13 +73,10 @@ async fn a_write_that_waited_too_long_does_not_bring_back_an_old_version() {
         },
     );
     other.lock(key).await;
-    assert!(other.cached.flush(SOON).await);
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await.is_none()
-    })
-    .await;
+    assert!(other.cached.flush(PATIENCE).await);
+    eventually(|| async { version_in(&redis, &name(key)).await.is_none() }).await;
     proxy.set(Mode::Forward);
-    assert!(late.cached.flush(SOON).await);
+    assert!(late.cached.flush(PATIENCE).await);
     assert_eq!(other.read(key).await.record.version, 1);
 }
 
@@ -100,8 +88,8 @@ async fn a_write_that_waited_too_long_leaves_a_newer_version_alone() {
     let key = make(&late.cached, 10).await;
     let other = Instance::new(&backend, &settings(&redis));
     other.lock(key).await;
-    assert!(other.cached.flush(SOON).await);
+    assert!(other.cached.flush(PATIENCE).await);
     proxy.set(Mode::Forward);
-    assert!(late.cached.flush(SOON).await);
+    assert!(late.cached.flush(PATIENCE).await);
     assert_eq!(version_in(&redis, &name(key)).await, Some(1));
 }

@@ -11,7 +11,7 @@ use stock::request::{Change, Request, RequestId};
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON, hash, name, reads, settings, version_in};
+use crate::support::cache::{Instance, hash, name, reads, settings, version_in};
 use crate::support::own_process::own_process;
 use crate::support::records::{fresh_key, make, quantity};
 
@@ -29,10 +29,7 @@ async fn each_level_answers_and_says_so() {
     let before = ["local", "redis", "database"].map(|level| reads(&figures, level));
     assert_eq!(first.read(key).await.level, Level::Database);
     assert_eq!(first.read(key).await.level, Level::Local);
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(0)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(0) }).await;
     assert_eq!(second.read(key).await.level, Level::Redis);
     assert_eq!(second.read(key).await.level, Level::Local);
     let after = ["local", "redis", "database"].map(|level| reads(&figures, level));
@@ -42,10 +39,7 @@ async fn each_level_answers_and_says_so() {
     );
 
     let record = first.lock(key).await;
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(1)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
     let expected = [
         ("id", record.id.to_string()),
         ("product_id", "1".into()),
@@ -77,14 +71,11 @@ async fn a_slow_reader_does_not_bring_back_what_it_read() {
     slow.repository.close();
     let (reads, cached) = (slow.repository.reads(), slow.cached.clone());
     let reading = tokio::spawn(async move { cached.read(key).await.unwrap() });
-    eventually(SOON, || async { slow.repository.reads() > reads }).await;
+    eventually(|| async { slow.repository.reads() > reads }).await;
 
     // The slow instance has read version 0, and has not received it yet.
     quick.lock(key).await;
-    eventually(SOON, || async {
-        version_in(&redis, &name(key)).await == Some(1)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
     slow.repository.open();
     assert_eq!(
         reading.await.unwrap().record.version,
@@ -94,12 +85,9 @@ async fn a_slow_reader_does_not_bring_back_what_it_read() {
 
     // This message comes after all others of the instance.
     let other = slow.lock(make(&slow.cached, 1).await).await;
-    eventually(SOON, || async {
-        version_in(&redis, &name(other.key)).await == Some(1)
-    })
-    .await;
+    eventually(|| async { version_in(&redis, &name(other.key)).await == Some(1) }).await;
     assert_eq!(version_in(&redis, &name(key)).await, Some(1));
-    eventually(SOON, || async { slow.read(key).await.record.version == 1 }).await;
+    eventually(|| async { slow.read(key).await.record.version == 1 }).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -119,7 +107,7 @@ async fn one_reader_goes_to_the_database_for_all() {
             cached.read(key).await.unwrap()
         });
     }
-    eventually(SOON, || async {
+    eventually(|| async {
         started.load(Ordering::SeqCst) == 50 && instance.repository.reads() > before
     })
     .await;
@@ -145,10 +133,7 @@ async fn changes_elsewhere_are_heard_of() {
         assert_eq!(first.read(key).await.level, Level::Local);
         let reads = first.repository.reads();
         second.lock(key).await;
-        eventually(SOON, || async {
-            first.read(key).await.record.version == version
-        })
-        .await;
+        eventually(|| async { first.read(key).await.record.version == version }).await;
         assert_eq!(first.repository.reads(), reads, "Redis had it");
     }
 }
@@ -175,10 +160,7 @@ async fn another_environment_on_the_same_redis_does_not_empty_the_cache() {
     first.read(key).await;
     reader.read(key).await;
     writer.lock(key).await;
-    eventually(SOON, || async {
-        reader.read(key).await.record.version == 1
-    })
-    .await;
+    eventually(|| async { reader.read(key).await.record.version == 1 }).await;
     assert_eq!(first.read(key).await.level, Level::Local);
 }
 
@@ -228,10 +210,7 @@ async fn warm_records_are_at_hand() {
         }
     );
     for key in &keys {
-        eventually(SOON, async || {
-            version_in(&redis, &name(*key)).await == Some(0)
-        })
-        .await;
+        eventually(async || version_in(&redis, &name(*key)).await == Some(0)).await;
     }
     assert_eq!(
         second.cached.warm(&wanted).await.unwrap(),

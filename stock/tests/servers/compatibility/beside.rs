@@ -4,9 +4,9 @@
 use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
+use releases::programs;
 use releases::script::{change, create, get, order, post, with};
 use releases::site::{Instance, Servers, Site};
-use releases::{PATIENCE, programs};
 use serde_json::{Value, json};
 use testkit::eventually;
 
@@ -72,7 +72,7 @@ async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Re
         let entries = log["items"].as_array().unwrap().iter();
         let logged: HashSet<_> = entries.filter_map(|it| it["request_id"].as_str()).collect();
         assert_eq!(logged, bought.iter().map(String::as_str).collect());
-        eventually(PATIENCE, async || {
+        eventually(async || {
             let record = instance.expect(&get("/v1/stocks/1/0")).await.unwrap();
             record["available_stock"] == 0 && record["locked_stock"] == UNITS
         })
@@ -134,7 +134,7 @@ async fn each_version_pays_and_expires_the_holds_of_the_other() -> anyhow::Resul
 
         heir.expect(&order("payment", "1/0/reserve", 2, "paid"))
             .await?;
-        eventually(PATIENCE, async || {
+        eventually(async || {
             let record = heir.expect(&get("/v1/stocks/1/0")).await.unwrap();
             record["available_stock"] == 8 && record["reserved_stock"] == 2
         })
@@ -245,7 +245,7 @@ async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> 
     new.expect(&post("/v1/orders/unpaid/extend", soon)).await?;
     drop(new);
     site.forget_leases().await?;
-    eventually(PATIENCE, async || {
+    eventually(async || {
         let holds = old.expect(&get("/v1/orders/unpaid/holds")).await.unwrap();
         holds["items"][0]["state"] == "expired" && holds["items"][1]["state"] == "expired"
     })
@@ -291,7 +291,7 @@ async fn each_total_of_an_order_is_right_or_unknown() -> anyhow::Result<()> {
     site.forget_leases().await?;
     let lock = with(line("g", "late/lock", 1, 3), "customer", "ann");
     new.expect(&with(lock, "expires_in", 1)).await?;
-    eventually(PATIENCE, async || units(&new, "late").await[0] == 0).await;
+    eventually(async || units(&new, "late").await[0] == 0).await;
     new.expect(&line("h", "late/lock", 1, 1)).await?;
     new.expect(&line("i", "late/reserve", 1, 3)).await?;
     new.expect(&line("j", "late/deduct", 1, 3)).await?;
@@ -330,7 +330,7 @@ async fn the_release_reads_replaced_carts_and_cannot_pay_a_cancelled_order() -> 
     new.expect(&cancel("open")).await?;
     old.expect(&with(order("b", "1/0/lock", 2, "late"), "expires_in", 1))
         .await?;
-    eventually(PATIENCE, async || units(&new, "late").await[0] == 0).await;
+    eventually(async || units(&new, "late").await[0] == 0).await;
     new.expect(&cancel("late")).await?;
 
     for name in ["open", "late"] {

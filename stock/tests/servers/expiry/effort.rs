@@ -10,7 +10,6 @@ use stock::request::Request;
 use stock::store::Access;
 use testkit::eventually;
 
-use super::SOON;
 use crate::support::backends::{Backend, leased_with};
 use crate::support::figures::figure;
 use crate::support::own_process::own_process;
@@ -33,7 +32,7 @@ async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
             .unwrap();
     }
     let running = "SELECT id FROM stock_holds WHERE expires_at > UTC_TIMESTAMP(6) LIMIT 1";
-    eventually(SOON, async || backend.by_hand(running).await.is_empty()).await;
+    eventually(async || backend.by_hand(running).await.is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

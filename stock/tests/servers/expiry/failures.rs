@@ -2,7 +2,6 @@
 
 use testkit::eventually;
 
-use super::SOON;
 use crate::support::backends::Backend;
 use crate::support::expiry::hold;
 use crate::support::program::Service;
@@ -27,15 +26,15 @@ async fn passes_on_a_read_only_database_fail_and_the_log_says_why() {
     let key = make(root.as_ref(), 10).await;
     hold(root.as_ref(), key).await;
 
-    eventually(SOON, async || passes("failed").await >= 1.0).await;
+    eventually(async || passes("failed").await >= 1.0).await;
     let (done, failed) = (passes("done").await, passes("failed").await);
-    eventually(SOON, async || passes("failed").await > failed).await;
+    eventually(async || passes("failed").await > failed).await;
     assert!(passes("done").await <= done);
     let says_why =
         |line: &str| line.contains("holds cannot be unlocked") && line.contains("read-only");
-    eventually(SOON, async || service.log().lines().any(says_why)).await;
+    eventually(async || service.log().lines().any(says_why)).await;
 
     run("SET GLOBAL read_only = 0").await;
-    eventually(SOON, async || service.log().contains("works again")).await;
+    eventually(async || service.log().contains("works again")).await;
     assert_eq!(root.get(key).await.unwrap().levels.locked(), 0);
 }

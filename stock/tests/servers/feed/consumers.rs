@@ -6,7 +6,7 @@ use serde_json::json;
 use stock::operation::{Operation, Quantity, StockKey};
 use stock::request::Change;
 use stock::settings::RepositoryKind;
-use testkit::{Mode, SqlServer};
+use testkit::{Mode, PATIENCE, SqlServer};
 
 use crate::support::backends::Backend;
 use crate::support::changes::{after, changes};
@@ -37,7 +37,7 @@ async fn a_new_consumer_gets_its_cursor_during_a_sale() {
     };
     tokio::select! {
         () = sale => {}
-        answer = tokio::time::timeout(Duration::from_secs(20), running.client.get("/v1/changes")) => {
+        answer = tokio::time::timeout(PATIENCE, running.client.get("/v1/changes")) => {
             assert_eq!(changes(&answer.expect("the answer does not wait for the end of the sale").ok()), []);
         }
     }

@@ -4,7 +4,7 @@ use serde_json::json;
 use testkit::SqlServer;
 
 use crate::support::backends::Backend;
-use crate::support::followed::{Followed, SOON, versions, write_changes};
+use crate::support::followed::{Followed, versions, write_changes};
 
 /// A server that numbers rows like the second of three nodes of a cluster.
 async fn every_third_number() -> Backend {
@@ -81,7 +81,7 @@ async fn the_first_cursor_does_not_read_the_log() {
     commit_changes(&shop.backend, 10_000).await;
     let stored = "SELECT 1 FROM stock_feed WHERE name = 'head' AND numbers = '10002'";
     let is_stored = async || !shop.backend.by_hand(stored).await.is_empty();
-    testkit::eventually(SOON, is_stored).await;
+    testkit::eventually(is_stored).await;
     let before = rows_read(&shop.backend).await;
     assert_eq!(shop.newest().await, "/v1/changes?after=10002");
     let read = rows_read(&shop.backend).await - before;

@@ -4,7 +4,7 @@ use serde_json::json;
 use testkit::eventually;
 
 use crate::support::backends::locks;
-use crate::support::shop::{Pair, RECEIVED, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
+use crate::support::shop::{Pair, RECEIVED, SENT, Shop, figure, keep_hot, until_forwarded};
 
 const IS_WRITER: &str = "stock_is_writer";
 
@@ -24,7 +24,7 @@ async fn requests_with_a_busy_record_go_to_the_one_writer_and_others_stay() {
     for variant in [1, 2] {
         until_forwarded(sender, variant).await;
     }
-    eventually(SOON, async || {
+    eventually(async || {
         until_forwarded(sender, 1).await;
         let sent = figure(sender, SENT).await;
         basket([1, 10]).await;
@@ -55,14 +55,14 @@ async fn the_writer_keeps_its_lease_while_it_has_work_and_then_releases_it() {
     until_forwarded(&pair.sender.client, 1).await;
     // From here on, all its work is forwarded.
     pair.writers_buyer = None;
-    eventually(SOON, async || lease(&pair).await.0.is_some()).await;
+    eventually(async || lease(&pair).await.0.is_some()).await;
     let (token, since) = lease(&pair).await;
-    eventually(SOON, async || lease(&pair).await.1 > since + 4).await;
+    eventually(async || lease(&pair).await.1 > since + 4).await;
     assert_eq!(lease(&pair).await.0, token);
     assert_eq!(figure(&pair.writer.client, IS_WRITER).await, 1.0);
     assert_eq!(figure(&pair.sender.client, IS_WRITER).await, 0.0);
     drop(buyer);
-    eventually(SOON, async || pair.shop.writer().await.is_none()).await;
+    eventually(async || pair.shop.writer().await.is_none()).await;
     assert_eq!(figure(&pair.writer.client, IS_WRITER).await, 0.0);
 }
 
@@ -112,14 +112,11 @@ async fn a_shop_that_loses_its_number_during_a_sale_gets_one_writer_again() {
 
     let program = locks(&pair.shop.nodes);
     let is_released = async || program.inspect(&*former_lease).await.holder().is_none();
-    eventually(SOON, is_released).await;
+    eventually(is_released).await;
     pair.shop.registered(2).await;
     let sent =
         async || figure(&pair.sender.client, SENT).await + figure(&pair.writer.client, SENT).await;
     let before = sent().await;
-    eventually(SOON, async || {
-        pair.shop.writer().await.is_some() && sent().await > before + 50.0
-    })
-    .await;
+    eventually(async || pair.shop.writer().await.is_some() && sent().await > before + 50.0).await;
     assert!(!buyer.is_finished(), "a request has failed");
 }

@@ -5,7 +5,7 @@ use serde_json::json;
 use testkit::{Mode, Port, Proxy, eventually};
 
 use crate::support::backends::migrated;
-use crate::support::shop::{BEGUN, Pair, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
+use crate::support::shop::{BEGUN, Pair, SENT, Shop, figure, keep_hot, until_forwarded};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_whose_reply_is_lost_is_applied_once_and_only_a_retry_is_replayed() {
@@ -43,10 +43,7 @@ async fn a_writer_that_shuts_down_forwards_to_its_successor_and_is_not_passed_ov
     let buyer = keep_hot(&pair.sender.client, 1);
     until_forwarded(&pair.sender.client, 1).await;
     pair.writer.service.signal(Signal::TERM);
-    eventually(SOON, async || {
-        figure(&pair.writer.client, SENT).await > 10.0
-    })
-    .await;
+    eventually(async || figure(&pair.writer.client, SENT).await > 10.0).await;
     assert!(!buyer.is_finished(), "a request has failed");
     assert!(!pair.writers_buyer.unwrap().is_finished());
     assert_eq!(pair.sender.service.log(), "");
@@ -67,7 +64,7 @@ async fn a_writer_that_cannot_commit_makes_way_and_fails_no_forwarded_request() 
     to_database.lead_to(closed.addr());
     to_database.reset_connections();
     // Its own clients keep it busy.
-    eventually(SOON, async || {
+    eventually(async || {
         let order = pair
             .writer
             .client
@@ -99,7 +96,7 @@ async fn a_writer_that_may_not_check_the_fence_logs_the_denial_and_makes_way() {
     let revoke = "REVOKE DELETE ON stock_facts FROM clerk";
     pair.shop.database.query(revoke).await.unwrap();
 
-    eventually(SOON, async || {
+    eventually(async || {
         sender.change(1, "add", json!({"quantity": 1})).await.ok();
         let said = pair.writer.service.log();
         assert!(!said.contains("was lost"), "{said}");
@@ -122,9 +119,9 @@ async fn without_a_quorum_each_instance_commits_its_own_requests() {
     for node in &pair.shop.nodes[..2] {
         node.kill().await.unwrap();
     }
-    eventually(SOON, async || {
+    eventually(async || {
         let (sent, begun) = (figure(sender, SENT).await, figure(sender, BEGUN).await);
-        eventually(SOON, async || figure(sender, BEGUN).await > begun + 50.0).await;
+        eventually(async || figure(sender, BEGUN).await > begun + 50.0).await;
         figure(sender, SENT).await == sent
     })
     .await;

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use testkit::{Mode, eventually};
+use testkit::{Mode, PATIENCE, eventually};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::intruders::{forward, member_of};
 use crate::support::service::Client;
-use crate::support::shop::{Pair, SENT, SOON, Shop, figure, until_forwarded};
+use crate::support::shop::{Pair, SENT, Shop, figure, until_forwarded};
 
 /// Forwards the order `late` until the writer does not give it back. Returns the reply.
 async fn decided(network: &Client, units: u64, fence: u64) -> Value {
@@ -24,7 +24,7 @@ async fn decided(network: &Client, units: u64, fence: u64) -> Value {
             }
         }
     };
-    timeout(SOON, until_decided).await.unwrap()
+    timeout(PATIENCE, until_decided).await.unwrap()
 }
 
 /// Returns the units that are locked after an order was rejected.
@@ -103,7 +103,7 @@ async fn reads_work_and_one_raise_waits_while_a_backup_locks_the_tables() {
         }
     };
     let checks = async {
-        eventually(SOON, async || raises().await > 0).await;
+        eventually(async || raises().await > 0).await;
         for client in [sender, &pair.writer.client] {
             // Many more orders arrive while this check waits for the database.
             client.until_readyz_contains("database: ").await;

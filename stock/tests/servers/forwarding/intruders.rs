@@ -12,7 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::support::backends::{locks, migrated};
 use crate::support::service::{Answer, Client};
-use crate::support::shop::{ADMIN, Instance, RECEIVED, SOON, Shop, figure, keep_hot};
+use crate::support::shop::{ADMIN, Instance, RECEIVED, Shop, figure, keep_hot};
 
 /// A program that responds to everything with 200, and keeps what it gets.
 struct OtherProgram {
@@ -78,7 +78,7 @@ fn signed_for(writer: &str) -> (String, String) {
 
 /// Writes the key of such a program to the database. Returns its client of the writer.
 pub(super) async fn member_of(shop: &Shop, writer: &Instance) -> Client {
-    eventually(SOON, async || shop.writer().await.is_some()).await;
+    eventually(async || shop.writer().await.is_some()).await;
     let owner = shop.writer().await.unwrap();
     let (name, signature) = signed_for(owner.trim_start_matches("stock-writer/"));
     let register =
@@ -128,10 +128,7 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
     let member = member_of(&shop, &writer).await;
     let older_version = member.post("/internal/v2/jobs", json!([])).await;
     older_version.is_problem(404, "not_found");
-    eventually(SOON, async || {
-        deliver(&member).await.ok()[0]["Done"] != Value::Null
-    })
-    .await;
+    eventually(async || deliver(&member).await.ok()[0]["Done"] != Value::Null).await;
     let stock = "SELECT stock FROM product_stocks WHERE variant_id = 1";
     assert_eq!(shop.number(stock).await, Some(17));
 }
@@ -153,10 +150,7 @@ async fn a_forged_lease_attracts_no_connection_and_keeps_no_writer_out() {
         let instance = shop.instance(&[]).await;
         instance.client.make(number, 10).await;
         let _buyer = keep_hot(&instance.client, number);
-        eventually(SOON, async || {
-            shop.writer().await.is_some_and(|writer| writer != owner)
-        })
-        .await;
+        eventually(async || shop.writer().await.is_some_and(|writer| writer != owner)).await;
     }
     assert_eq!(trap.got(), "");
 }
@@ -172,7 +166,7 @@ async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right()
     sender.client.make(1, 1_000_000).await;
     let _lease = hold_as(&format!("stock-writer/{name}"), &shop, 1).await;
 
-    eventually(SOON, async || {
+    eventually(async || {
         let order = json!({"quantity": 1, "order_id": "secret-order"});
         sender.client.change(1, "lock", order).await.ok();
         trap.got().matches("/internal/v3/hello").count() > 1

@@ -5,14 +5,14 @@ use rustix::process::Signal;
 use serde_json::json;
 use testkit::eventually;
 
-use crate::support::shop::{Pair, SOON, Shop, keep_hot, until_forwarded};
+use crate::support::shop::{Pair, Shop, keep_hot, until_forwarded};
 
 /// Returns the milliseconds that a lease has left on the first lock node, as soon as that node has the lease.
 async fn millis_left(shop: &Shop, name: &str) -> i64 {
     let client = redis::Client::open(shop.nodes[0].url()).unwrap();
     let node = client.get_multiplexed_async_connection().await.unwrap();
     let left = std::cell::Cell::new(0);
-    eventually(SOON, async || {
+    eventually(async || {
         let mut command = redis::cmd("PTTL");
         left.set(
             command
@@ -53,14 +53,11 @@ async fn instances_with_the_longest_and_the_shortest_leases_sell_side_by_side() 
     let first_writer = shop.writer().await;
     let _buyer = keep_hot(&pair.sender.client, 1);
     pair.writer.service.signal(Signal::TERM);
-    eventually(SOON, async || {
+    eventually(async || {
         let writer = shop.writer().await;
         writer.is_some() && writer != first_writer
     })
     .await;
     // The first node may be the last one to hear of the change.
-    eventually(SOON, async || {
-        millis_left(shop, &writer_lease).await <= 2_000
-    })
-    .await;
+    eventually(async || millis_left(shop, &writer_lease).await <= 2_000).await;
 }

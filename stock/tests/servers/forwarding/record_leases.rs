@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
 use serde_json::json;
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::locks;
 use crate::support::service::Client;
-use crate::support::shop::{Pair, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
+use crate::support::shop::{Pair, SENT, Shop, figure, keep_hot, until_forwarded};
 
 const LEASE: &str = "lock:product_stock:1:0";
 
@@ -19,7 +19,7 @@ async fn a_change_waits_for_another_program_at_every_instance_and_delays_no_othe
     let _buyers = [keep_hot(writer, 1), keep_hot(sender, 1)];
     until_forwarded(sender, 1).await;
     let program = locks(&pair.shop.nodes);
-    let guard = program.lock(LEASE).wait(SOON).await.unwrap();
+    let guard = program.lock(LEASE).wait(PATIENCE).await.unwrap();
 
     let add = |client: &Client| {
         let client = client.clone();
@@ -41,7 +41,15 @@ async fn the_log_has_the_token_of_the_record_for_a_forwarded_change() {
     let pair = Pair::open().await;
     let sender = &pair.sender.client;
     let program = locks(&pair.shop.nodes);
-    let token = async || program.lock(LEASE).wait(SOON).await.unwrap().fence().get();
+    let token = async || {
+        program
+            .lock(LEASE)
+            .wait(PATIENCE)
+            .await
+            .unwrap()
+            .fence()
+            .get()
+    };
     until_forwarded(sender, 1).await;
     let before = token().await;
     let sent = figure(sender, SENT).await;
@@ -65,14 +73,19 @@ async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
     let buyer = keep_hot(&instances[0].client, 1);
     let holder = async || program.inspect(LEASE).await.holder();
     let present = loop {
-        eventually(SOON, async || holder().await.is_some()).await;
+        eventually(async || holder().await.is_some()).await;
         if let Some(owner) = holder().await {
             break owner;
         }
     };
     drop(buyer);
     for owner in [&present, "stock-writer/of-an-older-version"] {
-        let _kept = program.lock(LEASE).owner(owner).wait(SOON).await.unwrap();
+        let _kept = program
+            .lock(LEASE)
+            .owner(owner)
+            .wait(PATIENCE)
+            .await
+            .unwrap();
         for instance in &instances {
             instance
                 .client
@@ -106,11 +119,11 @@ async fn a_payment_waits_for_the_lease_of_the_record_that_its_order_holds_and_no
     send(seller, "far/lock", &[1]).await.ok();
     send(seller, "also-far/lock", &[1]).await.ok();
     let program = locks(&shop.nodes);
-    let _guard = program.lock(LEASE).wait(SOON).await.unwrap();
+    let _guard = program.lock(LEASE).wait(PATIENCE).await.unwrap();
 
     assert_eq!(send(seller, "near/reserve", &[0, 1]).await.status, 503);
     send(seller, "far/reserve", &[]).await.ok();
     // This instance has seen no other warehouse yet, so its first guess is wrong.
     let is_paid = async || send(fresh, "also-far/reserve", &[]).await.status == 200;
-    eventually(SOON, is_paid).await;
+    eventually(is_paid).await;
 }

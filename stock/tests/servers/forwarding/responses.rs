@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use testkit::eventually;
 
 use crate::support::service::Client;
-use crate::support::shop::{Instance, RECEIVED, SENT, SOON, Shop, figure, keep_hot};
+use crate::support::shop::{Instance, RECEIVED, SENT, Shop, figure, keep_hot};
 
 /// How many transactions of an instance have changed stock.
 const WRITTEN: &str = r#"stock_batch_requests_count{repository="redlock"}"#;
@@ -114,7 +114,7 @@ async fn create(client: &Client, hot: u64) {
     let order = format!("/v1/orders/{hot}lost");
     client.post(&format!("{order}/lock"), cart).await.ok();
     let has_expired = async || client.get(&order).await.ok()["lines"][0]["expired"] == 3;
-    eventually(SOON, has_expired).await;
+    eventually(has_expired).await;
 }
 
 /// Sends each request, its retry, and another request under its id. Returns the responses, and the log of `hot`.
@@ -172,10 +172,7 @@ async fn sender_and_writer(instances: &[Instance; 2], hot: u64) -> [&Client; 2] 
         writers.any(|writer| writer["resource"] == resource)
     };
     let [first, second] = instances;
-    eventually(SOON, async || {
-        forwards(first).await || forwards(second).await
-    })
-    .await;
+    eventually(async || forwards(first).await || forwards(second).await).await;
     if forwards(first).await {
         [&first.client, &second.client]
     } else {

@@ -7,7 +7,7 @@ use testkit::eventually;
 
 use crate::support::program::Service;
 use crate::support::service::Client;
-use crate::support::shop::{ADMIN, RECEIVED, SENT, SOON, Shop, figure, keep_hot};
+use crate::support::shop::{ADMIN, RECEIVED, SENT, Shop, figure, keep_hot};
 
 /// Starts an instance with a certificate of its own, which names only the public host.
 async fn with_tls(shop: &Shop) -> (Service, Client) {
@@ -32,10 +32,8 @@ async fn instances_with_tls_forward_to_each_other() {
     let (second_service, second) = with_tls(&shop).await;
     first.make(1, 10).await;
     let _buyers = [keep_hot(&first, 1), keep_hot(&second, 1)];
-    eventually(SOON, async || {
-        figure(&first, RECEIVED).await + figure(&second, RECEIVED).await > 10.0
-    })
-    .await;
+    eventually(async || figure(&first, RECEIVED).await + figure(&second, RECEIVED).await > 10.0)
+        .await;
     drop((first_service, second_service));
 }
 
@@ -46,8 +44,8 @@ async fn an_instance_with_tls_sends_no_order_in_plain_text() {
     let (service, secure) = with_tls(&shop).await;
     secure.make(1, 10).await;
     let _buyer = keep_hot(&plain.client, 1);
-    eventually(SOON, async || shop.writer().await.is_some()).await;
-    eventually(SOON, async || {
+    eventually(async || shop.writer().await.is_some()).await;
+    eventually(async || {
         secure.change(1, "add", json!({"quantity": 1})).await.ok();
         service.log().contains("it has no TLS")
     })
@@ -66,7 +64,7 @@ async fn an_instance_with_forwarding_off_sells_beside_a_writer() {
         let sent = join_all(others.iter().map(|it| figure(&it.client, SENT))).await;
         sent.iter().sum::<f64>()
     };
-    eventually(SOON, async || forwarded().await > 0.0).await;
+    eventually(async || forwarded().await > 0.0).await;
     for _ in 0..20 {
         off.client
             .change(1, "lock", json!({"quantity": 1}))
@@ -79,7 +77,7 @@ async fn an_instance_with_forwarding_off_sells_beside_a_writer() {
     );
     assert_eq!(shop.registered(2).await.len(), 2);
     let before = forwarded().await;
-    eventually(SOON, async || forwarded().await > before + 50.0).await;
+    eventually(async || forwarded().await > before + 50.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,7 +87,7 @@ async fn without_lock_nodes_an_instance_shares_transactions_and_stores_no_list()
     let instance = shop.instance(&no_nodes).await;
     let client = &instance.client;
     client.make(1, 1_000_000).await;
-    eventually(SOON, async || {
+    eventually(async || {
         let orders = (0..16).map(|_| client.change(1, "lock", json!({"quantity": 1})));
         assert!(
             join_all(orders)
@@ -121,7 +119,7 @@ async fn without_lock_nodes_an_instance_shares_transactions_and_stores_no_list()
 
     let _with_nodes = shop.instance(&[]).await;
     let later = shop.instance(&no_nodes).await;
-    eventually(SOON, async || {
+    eventually(async || {
         later
             .service
             .log()

@@ -1,7 +1,5 @@
 //! Commands of the program that need Redis.
 
-use std::time::Duration;
-
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -176,14 +174,14 @@ async fn health_is_asked_where_the_instance_listens() {
             let (status, [out, _]) = ask(bind, &[]).await;
             status == Some(0) && serde_json::from_str::<Value>(&out).unwrap()["status"] == "ready"
         };
-        testkit::eventually(Duration::from_secs(10), is_ready).await;
+        testkit::eventually(is_ready).await;
     }
     nodes[0].kill().await.unwrap();
     let is_degraded = async || {
         let (status, [out, _]) = ask(&here, &[]).await;
         status == Some(0) && out.contains("degraded")
     };
-    testkit::eventually(Duration::from_secs(10), is_degraded).await;
+    testkit::eventually(is_degraded).await;
     let (status, [out, _]) = ask(&here, &["--live"]).await;
     assert_eq!((status, &*out), (Some(0), "{\"status\":\"ok\"}"));
     program.signal(Signal::STOP);
@@ -198,7 +196,7 @@ async fn health_is_asked_where_the_instance_listens() {
         let (status, [out, err]) = ask(&here, &[]).await;
         status == Some(1) && out.is_empty() && err.contains("not_ready")
     };
-    testkit::eventually(Duration::from_secs(10), is_not_ready).await;
+    testkit::eventually(is_not_ready).await;
     assert_eq!(program.ended().await, Some(0));
     let (status, [_, err]) = ask(&here, &[]).await;
     assert!(

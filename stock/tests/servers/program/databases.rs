@@ -1,7 +1,6 @@
 //! The program on servers that are unusual: read-only, of another kind, or with other character sets.
 
 use std::process::Stdio;
-use std::time::Duration;
 
 use serde_json::json;
 use tempfile::TempDir;
@@ -12,8 +11,6 @@ use tokio::process::Command;
 use crate::support::backends::Backend;
 use crate::support::program::{Service, run};
 use crate::support::service::Client;
-
-const SOON: Duration = Duration::from_secs(30);
 
 const OTHER_DATABASE: &str = "the records of another database";
 
@@ -26,10 +23,7 @@ async fn with_cache(url: &str, redis: &RedisServer) -> Service {
         ("REDIS_PORT", &port),
     ];
     let service = Service::start(&settings).await;
-    eventually(SOON, async || {
-        service.figure("stock_cache_connected").await > 0.5
-    })
-    .await;
+    eventually(async || service.figure("stock_cache_connected").await > 0.5).await;
     service
 }
 
@@ -101,7 +95,7 @@ async fn no_user_writes_to_a_read_only_host_of_a_list() {
     create().await.is_problem(503, "store_read_only");
     client.get("/v1/stocks").await.ok();
     backend.by_hand("SET GLOBAL read_only = OFF").await;
-    eventually(SOON, async || create().await.status == 201).await;
+    eventually(async || create().await.status == 201).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -142,10 +136,7 @@ async fn a_cache_in_redis_cluster_at_a_sentinel_or_in_a_sharded_database_is_name
     let mut command = Command::new("redis-server");
     command.arg(&file).arg("--sentinel").stdout(Stdio::null());
     let _process = command.kill_on_drop(true).spawn().unwrap();
-    eventually(SOON, async || {
-        TcpStream::connect(sentinel.addr()).await.is_ok()
-    })
-    .await;
+    eventually(async || TcpStream::connect(sentinel.addr()).await.is_ok()).await;
 
     let database = format!("sqlite:{}", folder.path().join("stock.db").display());
     for (port, name) in [
@@ -168,7 +159,7 @@ async fn a_cache_in_redis_cluster_at_a_sentinel_or_in_a_sharded_database_is_name
             assert!(said.contains(name), "{said}");
         }
         let service = Service::start(&settings).await;
-        eventually(SOON, async || service.log().contains(name)).await;
+        eventually(async || service.log().contains(name)).await;
     }
 }
 
@@ -185,7 +176,7 @@ async fn a_database_is_known_by_its_server_and_not_by_its_address() {
     }
     address.lead_to(clone.addr());
     let service = with_cache(&url, &redis).await;
-    eventually(SOON, async || service.log().contains(OTHER_DATABASE)).await;
+    eventually(async || service.log().contains(OTHER_DATABASE)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,17 +1,12 @@
 //! `stock import` and `stock export` on MariaDB, beside instances with Redis.
 
-use std::time::Duration;
-
 use serde_json::json;
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use testkit::{Port, RedisServer, eventually};
+use testkit::{PATIENCE, Port, RedisServer, eventually};
 
 use crate::checks::{deliveries, files};
 use crate::support::backends::Backend;
 use crate::support::files::{Said, Shop, levels};
-
-/// Far less than the five minutes for which a record is cached.
-const LAG: Duration = Duration::from_secs(30);
 
 fn shop_with_redis(backend: &Backend, redis: &RedisServer, repository: &str) -> Shop {
     Shop::with(&[
@@ -31,7 +26,7 @@ async fn a_stock_take_during_a_sale_reaches_the_shared_cache() {
         RedisServer::start().await.unwrap(),
     );
     let shop = shop_with_redis(&backend, &redis, "redlock");
-    files::a_stock_take_during_a_sale(&shop, LAG).await;
+    files::a_stock_take_during_a_sale(&shop, PATIENCE).await;
 }
 
 #[tokio::test]
@@ -41,7 +36,7 @@ async fn a_stock_take_during_a_sale_reaches_resident_records() {
         RedisServer::start().await.unwrap(),
     );
     let shop = shop_with_redis(&backend, &redis, "resident");
-    files::a_stock_take_during_a_sale(&shop, LAG).await;
+    files::a_stock_take_during_a_sale(&shop, PATIENCE).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,7 +60,7 @@ async fn a_delivery_reaches_caches_and_resident_records() {
         let said = shop.apply_with("sku,qty\nA,5\n", &["--add", "7"]).await;
         said.is(0, "0 created, 1 added to, 0 already booked");
         let shown = async || client.get("/v1/stocks/1/0").await.ok();
-        eventually(LAG, async || shown().await["available_stock"] == 5).await;
+        eventually(async || shown().await["available_stock"] == 5).await;
         client.change(1, "lock", json!({"quantity": 5})).await.ok();
     }
 }
@@ -114,13 +109,13 @@ async fn a_new_product_and_a_shortage_reach_caches_and_resident_records() {
             .apply_with("sku,product_id\nA,7\n", &["--regroup"])
             .await;
         said.is(0, "0 created, 0 reset, 0 unchanged, 1 regrouped");
-        eventually(LAG, async || shown().await["product_id"] == 7).await;
+        eventually(async || shown().await["product_id"] == 7).await;
         let record = lock().await;
         assert_eq!([&record["product_id"], &record["locked_stock"]], [7, 2]);
 
         shop.apply_with("sku,stock\nA,0\n", &["--below-committed", "zero"])
             .await;
-        eventually(LAG, async || shown().await["stock"] == 2).await;
+        eventually(async || shown().await["stock"] == 2).await;
     }
 }
 
@@ -137,7 +132,7 @@ async fn a_shipment_between_reading_and_writing_refuses_only_its_row() {
     let commit = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
-        eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
+        eventually(async || backend.by_hand(waiting).await != [Some(0)]).await;
         seller.execute("COMMIT").await.unwrap();
     };
     let (said, ()) = tokio::join!(shop.apply("sku,stock,counted\nA,10,7\nB,10,7\n"), commit);
@@ -162,7 +157,7 @@ async fn a_shipment_between_reading_and_writing_does_not_keep_a_variant_from_its
     let ship = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND state LIKE 'Waiting for table%'";
-        eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
+        eventually(async || backend.by_hand(waiting).await != [Some(0)]).await;
         let shipment = "UPDATE product_stocks SET stock = 7, available_stock = 7, version = 2
             WHERE variant_id = 1 AND warehouse_id = 0";
         backend.by_hand(shipment).await;
@@ -199,7 +194,7 @@ async fn behind(
     let commit = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
-        eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
+        eventually(async || backend.by_hand(waiting).await != [Some(0)]).await;
         seller.execute("COMMIT").await.unwrap();
     };
     let (said, ()) = tokio::join!(import, commit);

@@ -1,7 +1,5 @@
 //! No output shows a secret: passwords and the token, with any characters.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use reqwest::Method;
 use serde_json::json;
@@ -11,8 +9,6 @@ use crate::support::backends::Backend;
 use crate::support::http::http_client;
 use crate::support::program::{Service, run};
 use crate::support::secrets::{PART, assert_hidden, encoded, password};
-
-const SOON: Duration = Duration::from_secs(20);
 
 /// Checks all kinds of answers and all log lines, also after the database and the lock nodes were stopped.
 #[tokio::test(flavor = "multi_thread")]
@@ -65,7 +61,7 @@ async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
         ("RUST_BACKTRACE", "1"),
     ];
     let service = Service::start(&settings).await;
-    eventually(SOON, async || service.get("/readyz").await.status() == 200).await;
+    eventually(async || service.get("/readyz").await.status() == 200).await;
     let http = http_client();
     let ask = async |method: &Method, path: &str, token: &str| {
         let request = http
@@ -173,10 +169,7 @@ async fn a_redis_that_does_not_know_the_login_shows_no_password() {
         ("REDIS_PASSWORD", password),
     ];
     let service = Service::start(&settings).await;
-    eventually(SOON, async || {
-        service.log().contains("unknown command 'HELLO'")
-    })
-    .await;
+    eventually(async || service.log().contains("unknown command 'HELLO'")).await;
     assert_hidden(&service.log(), "log");
     let output = run(&["cache", "clear"], &settings).await;
     assert_hidden(&format!("{output:?}"), "cache clear");

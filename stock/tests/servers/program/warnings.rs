@@ -1,13 +1,9 @@
 //! Warnings at the start, about a database that can lose commits or is not supported, and about the restart guard.
 
-use std::time::Duration;
-
 use testkit::{SqlServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::program::Service;
-
-const SOON: Duration = Duration::from_secs(20);
 
 /// The service warns loudly of a database that answers commits before they are on disk, and not of a durable one.
 #[tokio::test(flavor = "multi_thread")]
@@ -27,7 +23,7 @@ async fn a_database_that_forgets_is_told_at_the_start() {
         };
         // The log and the line `listening on` come through different pipes.
         if is_forgetful {
-            eventually(SOON, warns).await;
+            eventually(warns).await;
         }
         assert_eq!(warns().await, is_forgetful);
     }
@@ -49,7 +45,7 @@ async fn a_server_that_is_not_supported_is_named_at_the_start() {
     let url = server.url("test");
     let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
     let warning = "not supported: MySQL before 8.0.16";
-    eventually(SOON, async || service.log().contains(warning)).await;
+    eventually(async || service.log().contains(warning)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,7 +53,7 @@ async fn a_fixed_restart_guard_gets_a_warning_unless_it_outlasts_the_leases() {
     for (guard, warns) in [("12", true), ("31", false), ("max-ttl", false)] {
         let settings = [("REDLOCK_RESTART_GUARD", guard), ("STOCK_LOCK_TTL", "30")];
         let service = Service::start(&settings).await;
-        eventually(SOON, async || service.log().contains("listening")).await;
+        eventually(async || service.log().contains("listening")).await;
         let said = service.log();
         assert_eq!(said.contains("REDLOCK_RESTART_GUARD is"), warns, "{said}");
     }

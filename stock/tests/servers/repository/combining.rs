@@ -223,7 +223,7 @@ async fn a_request_gets_its_turn_among_writers_that_change_nothing() {
     let finish = async {
         let has_stopped_waiting =
             async || figure("stock_conflicts_total{repository=\"redlock\"}") > 0;
-        testkit::eventually(Duration::from_secs(5), has_stopped_waiting).await;
+        testkit::eventually(has_stopped_waiting).await;
         slow.rollback().await;
     };
     let (answer, ()) = tokio::join!(repository.change(lock(key, 1)), finish);

@@ -14,8 +14,6 @@ use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records;
 
-const SOON: Duration = Duration::from_secs(30);
-
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_go_on_without_a_quorum_and_take_leases_again_with_one() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
@@ -29,12 +27,12 @@ async fn changes_go_on_without_a_quorum_and_take_leases_again_with_one() {
         entries[0].fence.is_some()
     };
     nodes[0].kill().await.unwrap();
-    eventually(SOON, has_lease).await;
+    eventually(has_lease).await;
     nodes[1].kill().await.unwrap();
     // The rest of a lease may still be used.
-    eventually(SOON, async || !has_lease().await).await;
+    eventually(async || !has_lease().await).await;
     nodes[1].restart(Restart::Empty).await.unwrap();
-    eventually(SOON, has_lease).await;
+    eventually(has_lease).await;
     records::explained(&backend.store, key).await;
 }
 
@@ -64,10 +62,7 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
         async move { repository.apply(Request::one(lock)).await }
     });
     for node in &nodes {
-        testkit::eventually(Duration::from_secs(10), || async {
-            !node.keys("lock:*").await.is_empty()
-        })
-        .await;
+        testkit::eventually(|| async { !node.keys("lock:*").await.is_empty() }).await;
     }
     for node in &nodes {
         node.kill().await.unwrap();
@@ -97,7 +92,8 @@ async fn no_lock_outlives_its_operation() {
             .await;
     }
     // A majority has confirmed the release. The last node may get it later.
-    testkit::eventually(Duration::from_secs(5), async || {
+    // The limit is below the ttl of 10 s, so that only a release can end the wait.
+    testkit::eventually_within(Duration::from_secs(8), async || {
         let mut left = 0;
         for node in &nodes {
             left += node.keys("lock:*").await.len();

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
@@ -16,8 +15,6 @@ use crate::support::backends::{Backend, leased, sim_locks};
 use crate::support::failpoints::once_at;
 use crate::support::own_process::own_process;
 use crate::support::records;
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// The rows are written, and COMMIT is about to be sent.
 pub(crate) const ROW_LOCK: &str = "row-lock-written";
@@ -64,7 +61,7 @@ impl Apart {
 
     pub(crate) async fn entries(&self, key: StockKey) -> u64 {
         // The test's own connections were broken too.
-        eventually(SOON, async || self.backend.store.read(key).await.is_ok()).await;
+        eventually(async || self.backend.store.read(key).await.is_ok()).await;
         records::explained(self.backend.store.as_ref(), key)
             .await
             .log
@@ -89,9 +86,9 @@ async fn a_locked_row_does_not_hide_the_outcome() {
             let repository = apart.repository.clone();
             async move { repository.apply(Request::batch(changes.into())).await }
         });
-        eventually(SOON, async || come.load(Ordering::SeqCst)).await;
+        eventually(async || come.load(Ordering::SeqCst)).await;
         fail::remove(apart.moment);
-        eventually(SOON, async || apart.entries(held).await == round).await;
+        eventually(async || apart.entries(held).await == round).await;
         let mut holder = apart.backend.store.begin().await.unwrap();
         holder.lock_rows(&[held]).await.unwrap();
         apart.cut();
@@ -120,7 +117,7 @@ async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_othe
         [&keys[..2], &keys[2..]].map(|keys| Request::batch(keys.iter().map(lock).collect()));
     let come = apart.at_commit(Mode::BlackHole);
     let repeat = async {
-        eventually(SOON, async || come.load(Ordering::SeqCst)).await;
+        eventually(async || come.load(Ordering::SeqCst)).await;
         apart.proxy.reset_connections();
         apart
             .backend

@@ -8,7 +8,7 @@ use stock::operation::StockKey;
 use stock::repository::{Redlocked, StockRepository};
 use stock::request::Request;
 use stock::store::Access;
-use testkit::{Mode, eventually};
+use testkit::{Mode, PATIENCE, eventually};
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, leased, leased_with, sim_locks};
@@ -20,8 +20,6 @@ pub(crate) const COMMITS: &str = "stock_commit_seconds_count{repository=\"redloc
 
 /// The metric for rows that another writer kept locked.
 pub(crate) const ALONE: &str = "stock_alone_total{repository=\"redlock\"}";
-
-const SOON: Duration = Duration::from_secs(20);
 
 /// Changes records again and again, each with its own client. Records the time of the slowest change.
 pub(crate) struct Rush {
@@ -86,13 +84,13 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
     let store = leased(&url).await;
-    let repository = Redlocked::new(store, sim_locks()).wait(SOON);
+    let repository = Redlocked::new(store, sim_locks()).wait(PATIENCE);
     let keys = make(&repository, 3).await;
     proxy.set(Mode::Delay(Duration::from_millis(10)));
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&keys[..1]).await.unwrap();
     let other = async {
-        eventually(SOON, async || figure(ALONE) > 0).await;
+        eventually(async || figure(ALONE) > 0).await;
         repository.change(lock(keys[2], 1)).await.unwrap();
     };
     tokio::select! {
@@ -118,12 +116,12 @@ async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
         },
     )
     .await;
-    let repository = Redlocked::new(store, sim_locks()).wait(2 * SOON);
+    let repository = Redlocked::new(store, sim_locks()).wait(2 * PATIENCE);
     let keys = make(&repository, 2).await;
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&keys[..1]).await.unwrap();
     let stuck = Rush::on(&repository, &keys[..1]);
-    eventually(SOON, async || figure(ALONE) > 0).await;
+    eventually(async || figure(ALONE) > 0).await;
     let row_waits = async || {
         backend
             .server()
@@ -133,7 +131,7 @@ async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
     };
     let before = row_waits().await;
     let other = Rush::on(&repository, &keys[1..]);
-    eventually(SOON, async || figure(COMMITS) > 100).await;
+    eventually(async || figure(COMMITS) > 100).await;
     assert_eq!(
         row_waits().await,
         before,

@@ -7,11 +7,10 @@ use stock::cache::{Cached, Settings};
 use stock::redis_address::RedisAddress;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Level, Resident, StockRepository};
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, lock};
-use crate::support::resident::SOON;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_a_resident_record_is_not_older_than_the_database() {
@@ -39,7 +38,7 @@ async fn check(db: u16) {
         ..Settings::default()
     };
     let cached = Cached::new(backend.row_lock(), &settings);
-    assert!(cached.connected(SOON).await);
+    assert!(cached.connected(PATIENCE).await);
     let resident = Resident::open(
         backend.leased.clone(),
         sim_locks(),
@@ -50,14 +49,11 @@ async fn check(db: u16) {
     let key = records::make(&cached, 10).await;
     for round in 1..=3 {
         resident.change(lock(key, 1)).await.unwrap();
-        resident.settle(SOON).await.unwrap();
+        resident.settle(PATIENCE).await.unwrap();
         // The message updates the copy, long before the copy would expire.
-        eventually(Duration::from_secs(5), async || {
-            cached.get(key).await.unwrap().version == round
-        })
-        .await;
+        eventually(async || cached.get(key).await.unwrap().version == round).await;
         let is_near = async || cached.read(key).await.unwrap().level == Level::Local;
-        eventually(SOON, is_near).await;
+        eventually(is_near).await;
         assert_eq!(cached.get(key).await.unwrap().levels.locked(), round);
     }
 }

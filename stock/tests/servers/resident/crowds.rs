@@ -4,12 +4,12 @@ use futures_util::future::join_all;
 use stock::operation::Operation;
 use stock::repository::StockRepository;
 use stock::request::{Change, Request};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::checks::repository::setups::residents::rush_without_waiting;
 use crate::support::backends::Backend;
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, open_lagging};
+use crate::support::resident::open_lagging;
 
 async fn script_calls(redis: &RedisServer) -> u64 {
     let info = redis.command(&["INFO", "commandstats"]).await.unwrap();
@@ -48,7 +48,7 @@ async fn baskets_in_one_call_get_all_their_units_or_none() {
     let refusals: Vec<_> = answers.iter().filter_map(|it| it.as_ref().err()).collect();
     assert_eq!(refusals.len(), 40);
     assert!(refusals.iter().all(|it| it.code() == "insufficient_stock"));
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     for (key, units) in [(plenty, 33), (scarce, 11)] {
         let audit = records::explained(resident.store(), key).await;
         assert_eq!(audit.record.levels.locked(), units);
@@ -78,7 +78,7 @@ async fn a_sold_out_record_still_knows_repeats_and_sells_new_units_once() {
     let key = records::make(&resident, 1).await;
     let sold = Request::one(lock(key, 1));
     resident.apply(sold.clone()).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let forget = ["DEL", "product_stock:resident:requests"];
     redis.command(&forget).await.unwrap();
 
@@ -91,7 +91,7 @@ async fn a_sold_out_record_still_knows_repeats_and_sells_new_units_once() {
         let after = resident.change(lock(key, 1)).await.unwrap().levels;
         assert_eq!((after.available(), after.locked()), (0, round));
     }
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert_eq!(resident.refused().await.unwrap(), []);
 }
 

@@ -6,13 +6,13 @@ use std::time::Duration;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::store::PageSize;
-use testkit::{Mode, Proxy, RedisServer, Reply, Restart, eventually};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, Restart, eventually};
 use tokio::sync::Notify;
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, hash, open, open_lagging, sync_kept_out};
+use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
 
 /// The load of a record was rolled back, and reaches Redis late. Nothing may be sold from it.
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +38,7 @@ async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
 
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
     resident.change(lock(key, 4)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let mut put = vec!["HSET".to_owned(), hash(key)];
     put.extend(late);
     redis.command(&["DEL", &hash(key)]).await.unwrap();
@@ -49,7 +49,7 @@ async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
 
     let after = resident.change(lock(key, 6)).await.unwrap();
     assert_eq!(after.levels.available(), 0, "it goes on from what was sold");
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert_eq!(
         records::explained(backend.store.as_ref(), key)
             .await
@@ -89,10 +89,7 @@ async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
     proxy.set(Mode::BlackHoleReplies);
     let overtake = async {
         let commands = async || redis.command(&["INFO", "commandstats"]).await.unwrap();
-        eventually(SOON, async || {
-            commands().await.text().unwrap().contains("hmget")
-        })
-        .await;
+        eventually(async || commands().await.text().unwrap().contains("hmget")).await;
         fast.change(lock(key, 1)).await.unwrap();
         let first = epoch().await;
         proxy.set(Mode::Forward);
@@ -124,14 +121,16 @@ async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
     };
     fail::cfg_callback("resident-kept-out", hang).unwrap();
     seller.change(lock(key, 6)).await.unwrap();
-    tokio::time::timeout(SOON, hangs.notified()).await.unwrap();
+    tokio::time::timeout(PATIENCE, hangs.notified())
+        .await
+        .unwrap();
     let restarted = redis.restart(Restart::Empty).await;
     let sold = seller.change(lock(key, 10)).await;
     // Before anything can fail, because a runtime cannot end while a thread hangs.
     resumes.set(()).unwrap();
     restarted.unwrap();
 
-    writer.settle(SOON).await.unwrap();
+    writer.settle(PATIENCE).await.unwrap();
     assert_eq!(writer.refused().await.unwrap(), []);
     assert_eq!(
         records::explained(backend.store.as_ref(), key)
@@ -176,7 +175,7 @@ async fn a_read_goes_on_after_a_conflict_with_another_load() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 6)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     redis.command(&["DEL", &hash(key)]).await.unwrap();
     fail::cfg("resident-loaded", "1*return").unwrap();
     assert_eq!(resident.get(key).await.unwrap().levels.locked(), 6);
@@ -195,16 +194,16 @@ async fn a_record_without_orders_waits_for_no_other() {
     let kept_out = sync_kept_out(&redis).await;
     resident.change(lock(busy, 1)).await.unwrap();
     // The order of the busy record is not written before these calls have ended.
-    tokio::time::timeout(SOON, resident.change(lock(cold, 1)))
+    tokio::time::timeout(PATIENCE, resident.change(lock(cold, 1)))
         .await
         .unwrap()
         .unwrap();
-    tokio::time::timeout(SOON, resident.write_back(&[records::fresh_key()]))
+    tokio::time::timeout(PATIENCE, resident.write_back(&[records::fresh_key()]))
         .await
         .unwrap()
         .unwrap();
     drop(kept_out);
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
 }
 
 /// An instance that has never sold a record, and writes no orders, must wait for those of another instance.

@@ -12,7 +12,6 @@ use tokio::net::TcpStream;
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::program::Service;
-use crate::support::resident::SOON;
 use crate::support::service::Client;
 
 const HAS_REPLICAS: &str = "this Redis has replicas";
@@ -28,7 +27,7 @@ async fn serve(proxy: &Proxy) -> Service {
 }
 
 async fn until_said(service: &Service, words: &str) {
-    eventually(SOON, async || service.log().contains(words)).await;
+    eventually(async || service.log().contains(words)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,7 +56,7 @@ async fn replicas_and_a_failover_are_logged_and_a_new_connection_is_not() {
         Ok(Reply::Text(info)) => String::from_utf8_lossy(&info).contains("connected_slaves:1"),
         _ => false,
     };
-    eventually(SOON, has_replica).await;
+    eventually(has_replica).await;
     let service = serve(&proxy).await;
     until_said(&service, HAS_REPLICAS).await;
 
@@ -76,7 +75,7 @@ async fn the_port_of_a_sentinel_is_named() {
     let mut sentinel = std::process::Command::new("redis-server");
     sentinel.arg(&file).arg("--sentinel").current_dir(&folder);
     let _sentinel = Process::spawn(sentinel.stdout(Stdio::null())).unwrap();
-    eventually(SOON, async || TcpStream::connect(port.addr()).await.is_ok()).await;
+    eventually(async || TcpStream::connect(port.addr()).await.is_ok()).await;
 
     let backend = Backend::sqlite().await;
     let config = ResidentConfig::new(format!("redis://{}", port.addr()));

@@ -11,7 +11,7 @@ use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::records::{self, lock};
-use crate::support::resident::{ORDERS, SOON, open_lagging, serve_lagging};
+use crate::support::resident::{ORDERS, open_lagging, serve_lagging};
 use crate::support::service::READY;
 
 async fn limit(redis: &RedisServer, bytes: u64) {
@@ -33,7 +33,7 @@ async fn a_full_redis_drains_and_readiness_says_that_it_is_full() {
     let readiness = client.until_readyz_contains("Redis is full").await.ok();
     assert_eq!(readiness["status"], "degraded");
     let is_drained = async || redis.command(&["XLEN", ORDERS]).await.unwrap() == Reply::Int(0);
-    eventually(SOON, is_drained).await;
+    eventually(is_drained).await;
     let key = StockKey::new(1, 0).unwrap();
     let audit = records::explained(running.instance.store(), key).await;
     assert_eq!(audit.record.levels.locked(), 20);
@@ -70,7 +70,7 @@ async fn a_full_redis_that_is_also_the_lock_node_drains() {
 
     resident.change(lock(key, 1)).await.unwrap_err();
     let is_drained = async || redis.command(&["XLEN", ORDERS]).await.unwrap() == Reply::Int(0);
-    eventually(SOON, is_drained).await;
+    eventually(is_drained).await;
     let audit = records::explained(resident.store(), key).await;
     assert_eq!(audit.record.levels.locked(), 3);
 }

@@ -8,11 +8,10 @@ use stock::operation::StockKey;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::store::PageSize;
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::records::{self, lock};
-use crate::support::resident::SOON;
 
 /// Longer than any test.
 const LONG: Duration = Duration::from_secs(3_600);
@@ -88,7 +87,7 @@ async fn orders_that_no_request_needs_wait() {
     assert_eq!(logs.items[0].entry.version, 100);
     sell(&resident, key, 1).await;
     assert_eq!(place.written(key).await, 100);
-    resident.close(SOON).await.unwrap();
+    resident.close(PATIENCE).await.unwrap();
     assert_eq!(place.written(key).await, 101);
     assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
 }
@@ -100,10 +99,10 @@ async fn any_instance_writes_the_orders_that_a_request_needs() {
     let (first, second) = (place.open(LONG, 1_000).await, place.open(LONG, 1_000).await);
     let key = records::make(first.as_ref(), 10).await;
     sell(&first, key, 1).await;
-    first.settle(SOON).await.unwrap();
+    first.settle(PATIENCE).await.unwrap();
     for units in 2..5 {
         sell(&second, key, 1).await;
-        second.settle(SOON).await.unwrap();
+        second.settle(PATIENCE).await.unwrap();
         assert_eq!(place.written(key).await, units);
     }
     assert!(second.release(key).await.unwrap());
@@ -117,7 +116,7 @@ async fn half_of_what_may_wait_is_too_much() {
     sell(&resident, key, 9).await;
     assert_eq!(place.written(key).await, 0);
     sell(&resident, key, 1).await;
-    eventually(SOON, async || place.written(key).await == 10).await;
+    eventually(async || place.written(key).await == 10).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -126,5 +125,5 @@ async fn nothing_waits_longer_than_it_may() {
     let resident = place.open(Duration::from_millis(300), 1_000).await;
     let key = records::make(resident.as_ref(), 100).await;
     sell(&resident, key, 1).await;
-    eventually(SOON, async || place.written(key).await == 1).await;
+    eventually(async || place.written(key).await == 1).await;
 }

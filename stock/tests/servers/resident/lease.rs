@@ -2,11 +2,11 @@
 
 use redlock::Redlock;
 use stock::repository::StockRepository;
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, open};
+use crate::support::resident::open;
 
 const LEASE: &str = "lock:product_stock:resident:sync";
 
@@ -24,7 +24,7 @@ async fn a_sync_task_that_is_stopped_has_released_its_lease() {
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.close(SOON).await.unwrap();
+    resident.close(PATIENCE).await.unwrap();
     assert!(is_free(&locks_on(&nodes)).await);
-    resident.close(SOON).await.unwrap();
+    resident.close(PATIENCE).await.unwrap();
 }

@@ -8,11 +8,10 @@ use stock::operation::StockKey;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Request, RequestId};
-use testkit::{Mode, Proxy, RedisServer, Reply, eventually};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, lock};
-use crate::support::resident::SOON;
 
 /// A repository that reaches Redis through a proxy, with a short timeout.
 struct Scene {
@@ -52,10 +51,7 @@ impl Scene {
         let id = request.request_id.clone();
         let asked = tokio::spawn(async move { resident.apply(request).await });
         let known = ["ZSCORE", "product_stock:resident:requests", id.as_str()];
-        eventually(SOON, async || {
-            matches!(self.redis.command(&known).await, Ok(Reply::Text(_)))
-        })
-        .await;
+        eventually(async || matches!(self.redis.command(&known).await, Ok(Reply::Text(_)))).await;
         asked
     }
 
@@ -68,7 +64,7 @@ type Outcome = Result<stock::unit_of_work::Answer, stock::error::RepositoryError
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_that_was_lost_is_found_out() {
-    let scene = Scene::new(Backend::sqlite().await, SOON).await;
+    let scene = Scene::new(Backend::sqlite().await, PATIENCE).await;
     let request = scene.request();
     let asked = scene.unanswered(&request).await;
     scene.proxy.reset_connections();
@@ -80,7 +76,7 @@ async fn an_answer_that_was_lost_is_found_out() {
         "it is the first answer"
     );
     assert!(scene.resident.apply(request).await.unwrap().replayed);
-    scene.resident.settle(SOON).await.unwrap();
+    scene.resident.settle(PATIENCE).await.unwrap();
     let audit = records::explained(scene.backend.store.as_ref(), scene.key).await;
     assert_eq!((audit.record.version, audit.record.levels.locked()), (2, 3));
 }
@@ -122,7 +118,7 @@ async fn a_redis_that_is_gone_is_a_refusal() {
     let scene = Scene::new(Backend::sqlite().await, Duration::from_millis(300)).await;
     scene.redis.kill().await.unwrap();
     // By then, the client has noticed the end of its connection.
-    eventually(SOON, async || scene.resident.get(scene.key).await.is_err()).await;
+    eventually(async || scene.resident.get(scene.key).await.is_err()).await;
     let error = scene.resident.apply(scene.request()).await.unwrap_err();
     assert_eq!(error.code(), "resident_unavailable", "{error:?}");
 }
@@ -152,7 +148,7 @@ async fn a_redis_with_a_new_password_gets_few_logins() {
         .unwrap();
     let before = connections(&mut early).await;
     scene.proxy.reset_connections();
-    eventually(SOON, async || scene.resident.get(scene.key).await.is_err()).await;
+    eventually(async || scene.resident.get(scene.key).await.is_err()).await;
     let error = scene.resident.apply(scene.request()).await.unwrap_err();
     assert_eq!(error.code(), "resident_unavailable", "{error:?}");
     let logins = connections(&mut early).await - before;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, OrderId, Request};
-use testkit::{Mode, RedisServer, Reply, eventually};
+use testkit::{Mode, PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};
 use crate::support::records::{explained, fresh_order, lock, make, make_many, quantity};
-use crate::support::resident::{SOON, hash, open, open_lagging, sync_kept_out};
+use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
 
 fn stock_take(keys: &[StockKey]) -> Request {
     let reset = |key: &StockKey| Change::new(*key, Operation::Reset, quantity(5_000));
@@ -90,14 +90,14 @@ async fn all_records_of_a_request_stay_marked_until_it_ends() {
     let watch = async {
         // The last record is not resident, and no buyer may make it so.
         for key in &keys {
-            eventually(SOON, async || mark_left(&redis, *key).await > 0).await;
+            eventually(async || mark_left(&redis, *key).await > 0).await;
         }
         let before = Cell::new(mark_left(&redis, keys[2]).await);
         let is_renewed = async || {
             let left = mark_left(&redis, keys[2]).await;
             before.replace(left) < left
         };
-        eventually(SOON, is_renewed).await;
+        eventually(is_renewed).await;
         drop(kept_out);
     };
     let (counted, ()) = tokio::join!(resident.apply(stock_take(&keys)), watch);
@@ -133,6 +133,6 @@ async fn a_stock_take_of_many_records_succeeds_during_a_sale() {
         () = sale => unreachable!("the sale has no end"),
     };
     assert_eq!(counted.unwrap().records.len(), keys.len());
-    selling.settle(SOON).await.unwrap();
+    selling.settle(PATIENCE).await.unwrap();
     assert_eq!(selling.refused().await.unwrap(), []);
 }

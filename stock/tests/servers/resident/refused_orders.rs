@@ -3,12 +3,12 @@
 
 use stock::repository::StockRepository;
 use stock::request::{Request, RequestId};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{ORDERS, SOON, open, sync_kept_out};
+use crate::support::resident::{ORDERS, open, sync_kept_out};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_does_not_fit_a_row_changed_by_hand_is_kept() {
@@ -38,7 +38,7 @@ async fn an_order_that_does_not_fit_a_row_changed_by_hand_is_kept() {
     let sql = "UPDATE product_stocks SET stock = 3, available_stock = 2 WHERE variant_id = ";
     backend.by_hand(&format!("{sql}{}", bad.variant_id)).await;
     drop(kept_out);
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
 
     let refused = resident.refused().await.unwrap();
     assert_eq!(refused.len(), 1, "{refused:?}");
@@ -60,7 +60,7 @@ async fn an_order_that_does_not_fit_a_row_changed_by_hand_is_kept() {
         "insufficient_stock",
         "it is decided anew: {error:?}"
     );
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     for key in [bad, good] {
         assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
     }
@@ -92,7 +92,7 @@ async fn an_entry_that_cannot_be_read_is_kept() {
         .await
         .unwrap();
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert_eq!(
         records::explained(backend.store.as_ref(), key)
             .await

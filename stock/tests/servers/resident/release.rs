@@ -7,11 +7,11 @@ use stock::operation::Operation;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, hash, open};
+use crate::support::resident::{hash, open};
 
 /// Other repositories refuse a resident record, and say how to release it. After that, all of them can change it.
 #[tokio::test(flavor = "multi_thread")]
@@ -89,7 +89,7 @@ async fn a_record_may_move_while_it_is_sold() {
         }
     }
     buyers.join_all().await;
-    both[0].settle(SOON).await.unwrap();
+    both[0].settle(PATIENCE).await.unwrap();
     let audit = records::explained(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.version, audit.record.levels.locked()),
@@ -133,7 +133,7 @@ async fn records_are_counted_and_mixed_while_they_are_sold() {
         both[round % 2].apply(Request::batch(basket)).await.unwrap();
     }
     buyers.join_all().await;
-    both[0].settle(SOON).await.unwrap();
+    both[0].settle(PATIENCE).await.unwrap();
     let audit = records::explained(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.levels.locked(), audit.record.levels.stock()),
@@ -155,7 +155,7 @@ async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
     let resident = resident.await.unwrap();
     let key = records::make(&resident, 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let other_client = locks_on(&nodes);
     let lease = other_client.lock(key.lock_key()).await.unwrap();
 
@@ -165,7 +165,7 @@ async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
             let row = backend.store.read(key).await.unwrap().unwrap();
             row.resident_epoch.is_none()
         };
-        eventually(SOON, is_released).await;
+        eventually(is_released).await;
         let is_bought = async || {
             // The mark of the stock-take expires. It may be renewed before the buyer comes.
             redis.command(&["DEL", &hash(key)]).await.unwrap();
@@ -174,7 +174,7 @@ async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
             let bought = tokio::time::timeout(Duration::from_secs(1), resident.apply(request));
             bought.await.is_ok_and(|bought| bought.is_ok())
         };
-        eventually(SOON, is_bought).await;
+        eventually(is_bought).await;
         drop(lease);
     };
     let count = resident.change(Change::new(key, Operation::Reset, records::quantity(20)));

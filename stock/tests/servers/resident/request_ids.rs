@@ -4,11 +4,11 @@ use serde_json::json;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use testkit::{RedisServer, Reply};
+use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::records::{self, lock};
-use crate::support::resident::{ORDERS, SOON, open, open_lagging, serve_lagging};
+use crate::support::resident::{ORDERS, open, open_lagging, serve_lagging};
 
 fn request(id: &RequestId, key: StockKey, operation: Operation, units: u64) -> Request {
     Request::one(Change::new(key, operation, records::quantity(units))).id(id.clone())
@@ -21,7 +21,7 @@ async fn assert_refused(resident: &Resident, request: Request, code: &str) {
 
 /// The locked units in the database, when it has all orders.
 async fn locked(resident: &Resident, key: StockKey) -> u64 {
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert_eq!(resident.refused().await.unwrap(), []);
     let audit = records::explained(resident.store(), key).await;
     audit.record.levels.locked()

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use stock::repository::StockRepository;
 use stock::request::{Request, RequestId};
 use tempfile::TempDir;
-use testkit::{RedisServer, Reply, Restart};
+use testkit::{PATIENCE, RedisServer, Reply, Restart};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, hash, open, open_lagging, sync_kept_out};
+use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
 
 /// Written orders stay. The others are lost, and their units are sold again. Redis sells only units that the database
 /// has.
@@ -24,7 +24,7 @@ async fn an_empty_redis_costs_the_orders_that_were_not_written() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 4)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let kept_out = sync_kept_out(&redis).await;
     let unwritten = Request::one(lock(key, 3)).id(RequestId::make());
     resident.apply(unwritten.clone()).await.unwrap();
@@ -42,7 +42,7 @@ async fn an_empty_redis_costs_the_orders_that_were_not_written() {
         "insufficient_stock",
         "it was lost, so it is decided anew: {error:?}"
     );
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let record = records::explained(backend.store.as_ref(), key).await.record;
     assert_eq!((record.version, record.levels), (2, after.levels));
 }
@@ -60,7 +60,7 @@ async fn a_redis_with_its_data_costs_nothing() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 4)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let epoch = async || {
         backend
             .store
@@ -85,7 +85,7 @@ async fn a_redis_with_its_data_costs_nothing() {
     let after = resident.change(lock(key, 3)).await.unwrap();
     assert_eq!(after.levels.available(), 0);
     assert_ne!(epoch().await, before);
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let record = records::explained(backend.store.as_ref(), key).await.record;
     assert_eq!((record.version, record.levels), (3, after.levels));
 }
@@ -104,7 +104,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let kept_out = sync_kept_out(&redis).await;
     let pending = Request::one(lock(key, 2)).id(RequestId::make());
     let first = resident.apply(pending.clone()).await.unwrap();
@@ -112,7 +112,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     drop(kept_out);
     let written = Request::one(lock(key, 3)).id(RequestId::make());
     let second = resident.apply(written.clone()).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
 
     backup.restore(&redis).await;
     let version = redis
@@ -132,7 +132,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
             (true, answer.records[0].levels)
         );
     }
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let audit = records::explained(backend.store.as_ref(), key).await;
     assert_eq!((audit.record.levels, audit.log.entries), (after.levels, 4));
     assert!(resident.refused().await.unwrap().is_empty());
@@ -155,7 +155,7 @@ async fn lost_orders_are_written_first_when_the_old_files_are_restored() {
         let backup = Backup::of(&redis).await;
         redis.restart(Restart::Empty).await.unwrap();
         resident.change(lock(key, 3)).await.unwrap();
-        resident.settle(SOON).await.unwrap();
+        resident.settle(PATIENCE).await.unwrap();
         if is_released {
             resident.release(key).await.unwrap();
         }

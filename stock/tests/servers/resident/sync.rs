@@ -4,12 +4,12 @@ use stock::operation::Operation;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use testkit::{RedisServer, Reply, eventually};
+use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{ORDERS, SOON, hash, open, sync_kept_out};
+use crate::support::resident::{ORDERS, hash, open, sync_kept_out};
 
 /// The sync task dies after the database got an order, and before Redis knows it. The next task must not write it
 /// again.
@@ -27,7 +27,7 @@ async fn a_sync_task_that_ends_too_early_writes_nothing_twice() {
                 .await
                 .unwrap();
         }
-        eventually(SOON, async || {
+        eventually(async || {
             backend
                 .store
                 .read(key)
@@ -45,7 +45,7 @@ async fn a_sync_task_that_ends_too_early_writes_nothing_twice() {
         let second = open(&backend, &redis, &locks_on(&nodes)).await;
         let after = second.change(lock(key, 1)).await.unwrap();
         assert_eq!(after.levels.locked(), 21);
-        second.settle(SOON).await.unwrap();
+        second.settle(PATIENCE).await.unwrap();
         let audit = records::explained(backend.store.as_ref(), key).await;
         assert_eq!(
             (
@@ -96,13 +96,13 @@ async fn a_request_is_known_wherever_it_is() {
     assert!(both[1].apply(request).await.unwrap().replayed);
     let small = Request::one(lock(key, 1)).id(RequestId::make());
     both[0].apply(small.clone()).await.unwrap();
-    both[0].settle(SOON).await.unwrap();
+    both[0].settle(PATIENCE).await.unwrap();
     redis
         .command(&["DEL", "product_stock:resident:requests"])
         .await
         .unwrap();
     both[1].apply(small).await.unwrap();
-    both[1].settle(SOON).await.unwrap();
+    both[1].settle(PATIENCE).await.unwrap();
     let record = records::explained(backend.store.as_ref(), key).await.record;
     assert_eq!((record.version, record.levels.locked()), (3, 7));
     assert_eq!(
@@ -120,7 +120,7 @@ async fn units_that_redis_does_not_know_of_are_sold() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 10)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let before = redis
         .command(&[
             "HMGET",
@@ -175,7 +175,7 @@ async fn reconcile_finds_what_was_planted() {
         "not resident yet"
     );
     resident.change(lock(key, 2)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     let kept_out = sync_kept_out(&redis).await;
     resident.change(lock(key, 1)).await.unwrap();
     let agrees = async || {
@@ -229,7 +229,7 @@ async fn orders_are_written_although_the_user_may_not_publish() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 3)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert_eq!(resident.get(key).await.unwrap().levels.locked(), 3);
 }
 
@@ -275,7 +275,7 @@ async fn a_full_stream_is_overloaded_and_closing_empties_it() {
     let error = resident.change(lock(key, 1)).await.unwrap_err();
     assert_eq!(error.code(), "overloaded", "{error:?}");
     drop(kept_out);
-    resident.close(SOON).await.unwrap();
+    resident.close(PATIENCE).await.unwrap();
     assert_eq!(
         records::explained(backend.store.as_ref(), key)
             .await

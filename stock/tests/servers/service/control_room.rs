@@ -5,7 +5,7 @@ use testkit::{Mode, RedisServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::program::Service;
-use crate::support::resident::{SOON, serve_lagging};
+use crate::support::resident::serve_lagging;
 use crate::support::service::Client;
 
 async fn until_available(client: &Client, units: u64) {
@@ -13,7 +13,7 @@ async fn until_available(client: &Client, units: u64) {
         let room = client.get("/v1/room").await.ok();
         room["records"][0]["available_stock"] == units
     };
-    eventually(SOON, is_shown).await;
+    eventually(is_shown).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

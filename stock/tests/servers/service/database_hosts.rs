@@ -8,7 +8,6 @@ use testkit::{Delivery, Proxy, SqlServer, eventually};
 use crate::support::backends::migrated;
 use crate::support::program::Service;
 use crate::support::service::Client;
-use crate::support::shop::SOON;
 
 const WRITABLE: &str = "stock_database_writable";
 
@@ -41,7 +40,7 @@ pub(super) fn up(server: &SqlServer) -> String {
 pub(super) async fn until_gauge(service: &Service, name: &str, value: u8) {
     let expected = format!("{name} {value}");
     println!("waiting for {expected}");
-    eventually(SOON, async || {
+    eventually(async || {
         let metrics = service.get("/metrics").await.text().await.unwrap();
         metrics.lines().any(|line| line == expected)
     })
@@ -64,18 +63,18 @@ async fn a_former_primary_does_not_sell_while_its_successor_is_read_only() {
     };
     former.kill().await.unwrap();
     set_read_only(&successor, "OFF").await;
-    eventually(SOON, async || buy("first").await == 200).await;
+    eventually(async || buy("first").await == 200).await;
     former.restart().await.unwrap();
-    eventually(SOON, async || service.log().contains("a second host")).await;
+    eventually(async || service.log().contains("a second host")).await;
 
     set_read_only(&successor, "ON").await;
-    eventually(SOON, async || {
+    eventually(async || {
         assert_ne!(buy("second").await, 200, "the last unit is sold twice");
         service.log().contains("only reading")
     })
     .await;
     set_read_only(&successor, "OFF").await;
-    eventually(SOON, async || buy("second").await == 409).await;
+    eventually(async || buy("second").await == 409).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,7 +83,7 @@ async fn a_replica_that_was_promoted_too_early_sells_after_the_primary_is_stoppe
     set_read_only(&replica, "ON").await;
     let service = serve(&[&primary, &replica]).await;
     set_read_only(&replica, "OFF").await;
-    eventually(SOON, async || service.log().contains("a second host")).await;
+    eventually(async || service.log().contains("a second host")).await;
     primary.kill().await.unwrap();
     until_gauge(&service, &up(&primary), 0).await;
     let client = Client::new(service.url());
@@ -93,7 +92,7 @@ async fn a_replica_that_was_promoted_too_early_sells_after_the_primary_is_stoppe
             .put("/v1/stocks/1/0", json!({"product_id": 1, "stock": 1}))
             .await
     };
-    eventually(SOON, async || create().await.status < 300).await;
+    eventually(async || create().await.status < 300).await;
 }
 
 /// Other instances may still sell on such a primary.
@@ -103,7 +102,7 @@ async fn a_primary_that_rejects_an_instance_does_not_count_as_stopped() {
     set_read_only(&replica, "ON").await;
     let service = serve(&[&primary, &replica]).await;
     set_read_only(&replica, "OFF").await;
-    eventually(SOON, async || service.log().contains("a second host")).await;
+    eventually(async || service.log().contains("a second host")).await;
     let lock_out = "ALTER USER clerk@'%' ACCOUNT LOCK";
     primary.query("", lock_out).await.unwrap();
     let sessions = "SELECT id FROM information_schema.processlist WHERE user = 'clerk'";
@@ -114,7 +113,7 @@ async fn a_primary_that_rejects_an_instance_does_not_count_as_stopped() {
     }
     // The pauses between the rejected checks are 1, 2, 4 and 8 s. So the fourth one is past the grace.
     let failed_checks = || service.log().matches("host cannot be used").count();
-    eventually(SOON, async || failed_checks() >= 5).await;
+    eventually(async || failed_checks() >= 5).await;
     let record = json!({"product_id": 1, "stock": 1});
     let created = Client::new(service.url())
         .put("/v1/stocks/1/0", record)
@@ -158,8 +157,8 @@ async fn an_idle_instance_makes_no_further_trial_commit_for_its_checks_and_probe
             .unwrap()
     };
     let before = updates().await;
-    eventually(SOON, async || updates().await >= before + 2).await;
-    eventually(SOON, async || {
+    eventually(async || updates().await >= before + 2).await;
+    eventually(async || {
         service.get("/readyz").await;
         updates().await >= before + 8
     })

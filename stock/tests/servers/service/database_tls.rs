@@ -10,7 +10,6 @@ use testkit::{SqlServer, eventually};
 use super::database_hosts::{until_gauge, up};
 use crate::support::program::Service;
 use crate::support::service::Client;
-use crate::support::shop::SOON;
 
 /// The files of an authority, and of a certificate that both the server and its clients show.
 struct Certificates(TempDir);
@@ -75,7 +74,7 @@ async fn a_renewed_authority_and_client_certificate_need_no_restart() {
     for service in [single, list] {
         let client = Client::new(service.url());
         let add = async || client.change(1, "add", json!({"quantity": 1})).await;
-        eventually(SOON, async || add().await.status == 200).await;
+        eventually(async || add().await.status == 200).await;
         until_gauge(&service, &up(&server), 1).await;
     }
 }
@@ -91,7 +90,7 @@ async fn a_standby_with_a_wrong_certificate_is_down_and_is_tried_less_and_less_o
     };
     let hosts = format!("{},{}", primary.addr(), standby.addr());
     let service = right.serve(&hosts).await;
-    eventually(SOON, async || broken_handshakes().await >= 2).await;
+    eventually(async || broken_handshakes().await >= 2).await;
     let began = Instant::now();
     let before = broken_handshakes().await;
     tokio::time::sleep(Duration::from_secs(4)).await;

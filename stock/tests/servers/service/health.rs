@@ -1,7 +1,5 @@
 //! Readiness while lock nodes and the database fail.
 
-use std::time::Duration;
-
 use serde_json::json;
 use testkit::{RedisServer, SqlServer, eventually};
 
@@ -130,8 +128,5 @@ async fn readiness_names_parts_and_states_and_nothing_else() {
     let expected =
         ["store_unavailable", "no answer"].map(|state| json!(format!("database: {state}{locks}")));
     let detail = async || client.get("/readyz").await.body["detail"].clone();
-    eventually(Duration::from_secs(20), async || {
-        expected.contains(&detail().await)
-    })
-    .await;
+    eventually(async || expected.contains(&detail().await)).await;
 }

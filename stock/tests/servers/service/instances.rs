@@ -76,6 +76,7 @@ async fn leases_are_released_on_the_nodes() {
         .await
         .into_iter()
         .for_each(|answer| drop(answer.ok()));
+    // With a limit above the ttl of 10 s, the keys could expire instead.
     assert!(service.close().await && instance.close(Duration::from_secs(10)).await);
     for node in &nodes {
         assert_eq!(node.keys("lock:*").await, Vec::<String>::new());

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::support::backends::{locks, open};
 use crate::support::service::Answer;
-use crate::support::shop::{Instance, SOON, Shop};
+use crate::support::shop::{Instance, Shop};
 
 /// Longer than the time from which a request counts as slow.
 const LONG: Duration = Duration::from_secs(5);
@@ -41,7 +41,7 @@ async fn logged(instance: &Instance, message: &str) -> Value {
         let is_it = |line: &&str| line.contains(message) && line.contains("/v1/orders/44/");
         said.lines().find(is_it).map(str::to_owned)
     };
-    eventually(SOON, async || find().is_some()).await;
+    eventually(async || find().is_some()).await;
     serde_json::from_str(&find().unwrap()).unwrap()
 }
 

@@ -36,10 +36,7 @@ async fn what_takes_too_long_is_unknown_and_goes_on() {
     server.resume().await.unwrap();
     unknown.is_problem(503, "outcome_unknown");
     let id = unknown.body["request_id"].as_str().unwrap().to_owned();
-    eventually(Duration::from_secs(10), async || {
-        client.get("/v1/stocks/1/0").await.body["locked_stock"] == 2
-    })
-    .await;
+    eventually(async || client.get("/v1/stocks/1/0").await.body["locked_stock"] == 2).await;
     let again = client
         .change(1, "lock", json!({"quantity": 2, "request_id": id}))
         .await;

@@ -53,10 +53,7 @@ async fn a_record_that_may_have_been_made_is_called_unknown() {
             .await
     });
     let commits = "SELECT 1 FROM information_schema.processlist WHERE info = 'COMMIT'";
-    eventually(Duration::from_secs(5), async || {
-        !backend.by_hand(commits).await.is_empty()
-    })
-    .await;
+    eventually(async || !backend.by_hand(commits).await.is_empty()).await;
     // The store cannot search for the record either.
     proxy.set(testkit::Mode::BlackHole);
     proxy.reset_connections();

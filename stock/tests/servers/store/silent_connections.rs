@@ -1,7 +1,5 @@
 //! Connections that go silent without being closed.
 
-use std::time::Duration;
-
 use stock::store::{self, Access, StoreError};
 use testkit::{Mode, Proxy, eventually};
 
@@ -29,5 +27,5 @@ async fn writes_work_again_after_the_only_connection_went_silent_on_its_way_to_t
     write().await.unwrap();
     link.set(Mode::BlackHole);
     front.lead_to(backend.database().server().addr());
-    eventually(Duration::from_secs(30), async || write().await.is_ok()).await;
+    eventually(async || write().await.is_ok()).await;
 }

@@ -6,7 +6,6 @@ use tempfile::TempDir;
 use testkit::{Port, eventually};
 
 use crate::support::command::command;
-use crate::support::followed::SOON;
 use crate::support::http::http_client;
 
 fn closed_pipe() -> PipeWriter {
@@ -67,7 +66,7 @@ async fn the_service_and_its_probe_work_with_closed_outputs() {
         let response = http_client().get(format!("http://{address}/readyz")).send();
         response.await.is_ok_and(|it| it.status().is_success())
     };
-    eventually(SOON, is_ready).await;
+    eventually(is_ready).await;
     assert!(start("health").wait().await.unwrap().success());
     assert_eq!(service.try_wait().unwrap(), None);
 }

@@ -3,10 +3,9 @@
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::StockServer;
+use testkit::{PATIENCE, StockServer};
 
 use crate::support::command::run;
-use crate::support::followed::SOON;
 use crate::support::program::{STOCK, Service};
 use crate::support::service::Client;
 
@@ -334,7 +333,7 @@ async fn log_lines_are_json_where_that_is_wanted() {
     let response = Client::new(&service.url()).get("/v1/stocks/1/0").await;
     response.is_problem(404, "not_found");
     let answered = loop {
-        let line = service.logged("", SOON).await.unwrap();
+        let line = service.logged("", PATIENCE).await.unwrap();
         let line: Value = serde_json::from_str(&line).unwrap();
         if line["fields"]["message"] == "answered" {
             break line;

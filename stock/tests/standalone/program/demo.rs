@@ -1,15 +1,11 @@
 //! `stock demo` as a process: its output, its exit status, and its table.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use crate::support::demo::{
     Playing, articles, assert_only_the_first_oversold, assert_says, demo, everything, figure,
 };
 use crate::support::http::http_client;
-
-const SOON: Duration = Duration::from_secs(60);
 
 async fn get(url: &str) -> Value {
     let response = http_client().get(url).send().await.unwrap();
@@ -24,7 +20,7 @@ async fn the_sale_goes_on_while_lock_nodes_and_the_writer_fail() {
     playing.says("is the writer").await;
     let sale = async || get(&url).await["demo"]["sales"][1].clone();
     let before = sale().await;
-    testkit::eventually(SOON, async || sale().await != before).await;
+    testkit::eventually(async || sale().await != before).await;
     playing.says("was killed; 4 of 5 vote").await;
     let output = playing.end().await;
     assert_only_the_first_oversold(&output);
@@ -61,7 +57,7 @@ async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
             .to_string()
             .contains("forwarding")
     };
-    testkit::eventually(SOON, forwards).await;
+    testkit::eventually(forwards).await;
     for (path, status) in [("0/kill", 404), ("4/kill", 404), ("1/freeze", 422)] {
         assert_eq!(ask(path).await, status, "{path}");
     }
@@ -72,11 +68,11 @@ async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
         }
         state().await["instances"] == json!(["down", "down", "down"])
     };
-    testkit::eventually(SOON, all_are_down).await;
+    testkit::eventually(all_are_down).await;
     let before = state().await["sales"][1].clone();
     assert_eq!(ask("2/restart").await, 204);
     let sells = async || state().await["sales"][1]["sold"] != before["sold"];
-    testkit::eventually(SOON, sells).await;
+    testkit::eventually(sells).await;
     assert_only_the_first_oversold(&playing.end().await);
 }
 
@@ -89,7 +85,7 @@ async fn locked_units_that_no_buyer_knows_of_fail_the_demo() {
     let url = playing.says("Control room: ").await + "/v1/room";
     playing.says("Now protected").await;
     let sku = async || get(&url).await["demo"]["sales"][1]["sku"].clone();
-    testkit::eventually(SOON, async || sku().await.is_string()).await;
+    testkit::eventually(async || sku().await.is_string()).await;
     let sku = sku().await;
     let inventory = stock::Inventory::builder(&database).open().await.unwrap();
     let order = inventory.order("stray");
@@ -121,7 +117,7 @@ async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again
     playing.says("A lock on 5 nodes elects one writer").await;
     let look = async || get(&format!("{url}/v1/room")).await;
     let sells = async || look().await["operations"]["per_second"].as_f64().unwrap() > 0.0;
-    testkit::eventually(SOON, sells).await;
+    testkit::eventually(sells).await;
     let act = async |action: &str| {
         for node in 1..=3 {
             let answer = client
@@ -150,12 +146,12 @@ async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again
             .contains("writer")
     };
     let has_no_lease = async || are("hung").await && !has_writer().await;
-    testkit::eventually(SOON, has_no_lease).await;
+    testkit::eventually(has_no_lease).await;
     let done = async || metric(r#"stock_requests_total{outcome="done"}"#).await;
     let before = done().await;
-    testkit::eventually(SOON, async || done().await > before + 100.0).await;
+    testkit::eventually(async || done().await > before + 100.0).await;
     act("unfreeze").await;
-    testkit::eventually(SOON, async || are("up").await && sells().await).await;
+    testkit::eventually(async || are("up").await && sells().await).await;
     let output = playing.end().await;
     assert_only_the_first_oversold(&output);
 }

@@ -1,7 +1,5 @@
 //! What the log has. With `STOCK_LOG_FORMAT=json`, each line on standard error is JSON.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::eventually;
@@ -26,7 +24,7 @@ async fn the_json_log_has_the_version_the_address_and_the_database() {
             line["fields"]["url"] == service.url() && line["fields"]["database"].is_string()
         })
     };
-    eventually(Duration::from_secs(20), is_logged).await;
+    eventually(is_logged).await;
     let version = env!("CARGO_PKG_VERSION");
     assert_eq!(lines(&service.log())[0]["fields"]["version"], version);
     let metrics = service.get("/metrics").await.text().await.unwrap();
@@ -89,7 +87,7 @@ async fn line_of_failure(service: &Service) -> String {
         let line = said.lines().find(|line| line.contains("a request failed"));
         line.map(str::to_owned)
     };
-    eventually(Duration::from_secs(20), async || find().is_some()).await;
+    eventually(async || find().is_some()).await;
     find().unwrap()
 }
 

@@ -61,5 +61,5 @@ async fn a_request_that_has_begun_goes_on_when_its_caller_is_gone() {
             .version
             == 1
     };
-    testkit::eventually(Duration::from_secs(5), is_done).await;
+    testkit::eventually(is_done).await;
 }

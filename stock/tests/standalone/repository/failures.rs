@@ -9,6 +9,7 @@ use stock::error::RepositoryError;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, StockRepository};
 use stock::request::{Change, Request, RequestId};
+use testkit::PATIENCE;
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
@@ -46,7 +47,7 @@ async fn each_request_is_answered_under_every_failure() {
     });
     let asked = clients.join_all().await.concat();
     outages.abort();
-    tokio::time::timeout(WAIT, repository.close())
+    tokio::time::timeout(PATIENCE, repository.close())
         .await
         .expect("everything is answered and released");
     for (id, lines, was_done) in asked {
@@ -101,8 +102,6 @@ async fn ask_at_random(
     asked
 }
 
-const SOON: Duration = Duration::from_secs(30);
-
 /// A transaction that panics affects only its own requests. There are only two permits, so a lost one would be noticed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_in_a_transaction_ends_that_transaction() {
@@ -121,10 +120,11 @@ async fn a_panic_in_a_transaction_ends_that_transaction() {
     ] {
         once_at(CLAIMED, || panic!("as it was told to"));
         let outcome =
-            tokio::time::timeout(SOON, repository.apply(Request::batch(changes.clone()))).await;
+            tokio::time::timeout(PATIENCE, repository.apply(Request::batch(changes.clone()))).await;
         let error = outcome.expect("it is answered").unwrap_err();
         assert_eq!(error.code(), "outcome_unknown", "{error:?}");
-        let outcome = tokio::time::timeout(SOON, repository.apply(Request::batch(changes))).await;
+        let outcome =
+            tokio::time::timeout(PATIENCE, repository.apply(Request::batch(changes))).await;
         outcome.expect("its records go on").unwrap();
     }
     for key in keys {

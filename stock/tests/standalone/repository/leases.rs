@@ -90,10 +90,8 @@ async fn closing_finishes_and_releases() {
         let repository = repository.clone();
         clients.spawn(async move { repository.change(lock(key, 1)).await });
     }
-    testkit::eventually(Duration::from_secs(5), async || {
-        figure("stock_wait_seconds_count{repository=\"redlock\"}") > 0
-    })
-    .await;
+    testkit::eventually(async || figure("stock_wait_seconds_count{repository=\"redlock\"}") > 0)
+        .await;
     repository.close().await;
     assert!(
         nodes.iter().filter(|node| node.is_empty()).count() > 2,

@@ -6,6 +6,7 @@ use reqwest::Method;
 use serde_json::json;
 use stock::operation::StockKey;
 use stock::store::PageSize;
+use testkit::PATIENCE;
 
 use crate::support::changes::{add, after, changes};
 use crate::support::own_process::own_process;
@@ -95,7 +96,8 @@ async fn a_consumer_can_wait_for_the_next_change() {
     let waiting = tokio::spawn(async move { client.get(&format!("{path}&wait=60")).await.ok() });
     running.client.until_under_way(1).await;
     add(&running.client, 1).await;
-    let list = tokio::time::timeout(Duration::from_secs(20), waiting)
+    // The limit is below the 60 s after which the wait ends by itself.
+    let list = tokio::time::timeout(Duration::from_secs(40), waiting)
         .await
         .expect("a change ends the wait")
         .unwrap();
@@ -128,7 +130,7 @@ async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u6
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), reading)
+    tokio::time::timeout(PATIENCE, reading)
         .await
         .expect("each change is an event");
     (found, id)

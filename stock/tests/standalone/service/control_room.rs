@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::own_process::own_process;
@@ -31,7 +31,7 @@ async fn it_shows_nodes_leases_rates_and_records() {
         .lock("somebody")
         .await
         .unwrap();
-    eventually(Duration::from_secs(20), async || {
+    eventually(async || {
         running
             .client
             .change(1, "lock", json!({"quantity": 1}))
@@ -93,6 +93,7 @@ async fn the_stream_tells_every_second() {
             ));
         }
     };
+    // The limit asserts that events are frequent.
     tokio::time::timeout(Duration::from_secs(20), three_events)
         .await
         .unwrap();
@@ -116,10 +117,7 @@ async fn visitors_of_the_demo_hurt_nodes_and_see_it() {
         Answer::of(request.send().await.unwrap()).await.status
     };
     let becomes = async |state: &str| {
-        eventually(Duration::from_secs(20), async || {
-            state_of(&running, 2).await == state
-        })
-        .await;
+        eventually(async || state_of(&running, 2).await == state).await;
     };
     becomes("up").await;
     for (action, state) in [
@@ -220,7 +218,7 @@ async fn it_shows_the_sku_and_what_other_instances_have_sold() {
         record["available_stock"] == 0 && record["sku"] == "TEE-M"
     };
     let is_shown = async || is_sold_out(&here.get("/v1/room").await.ok());
-    eventually(Duration::from_secs(20), is_shown).await;
+    eventually(is_shown).await;
 
     there.change(1, "add", json!({"quantity": 77})).await.ok();
     let stream = here.ask(Method::GET, "/v1/room/stream").send();
@@ -232,6 +230,6 @@ async fn it_shows_the_sku_and_what_other_instances_have_sold() {
             text.push_str(&String::from_utf8_lossy(&chunk));
         }
     };
-    let delivery = tokio::time::timeout(Duration::from_secs(20), delivery);
+    let delivery = tokio::time::timeout(PATIENCE, delivery);
     delivery.await.unwrap();
 }

@@ -1,7 +1,5 @@
 //! Readiness, metrics, and unknown paths.
 
-use std::time::Duration;
-
 use reqwest::Method;
 use serde_json::json;
 use testkit::eventually;
@@ -113,10 +111,7 @@ async fn requests_are_counted_by_route_status_and_problem_in_bounded_words() {
     );
     in_the_way.release().await.unwrap();
     waits.await.unwrap().ok();
-    eventually(Duration::from_secs(10), async || {
-        has(&figures().await, "stock_http_requests_in_flight 1")
-    })
-    .await;
+    eventually(async || has(&figures().await, "stock_http_requests_in_flight 1")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,10 +125,8 @@ async fn figures_of_everything_are_there() {
         .await
         .ok();
     // Without Redis, the instance keeps the record only for a moment.
-    eventually(Duration::from_secs(10), async || {
-        running.client.get("/v1/stocks/1/0").await.headers["x-cache"] == "local"
-    })
-    .await;
+    eventually(async || running.client.get("/v1/stocks/1/0").await.headers["x-cache"] == "local")
+        .await;
     let figures = async || {
         running
             .client
@@ -144,7 +137,7 @@ async fn figures_of_everything_are_there() {
             .unwrap()
             .to_owned()
     };
-    eventually(Duration::from_secs(10), async || {
+    eventually(async || {
         figures()
             .await
             .contains("redlock_node_up{node=\"node-1\"} 1")

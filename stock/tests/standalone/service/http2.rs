@@ -8,14 +8,12 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::support::service::Running;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A client that answers pings, and never closes its connection.
 struct Client {
@@ -79,8 +77,5 @@ async fn each_request_in_flight_counts_as_a_client() {
     assert_eq!(client.get("/v1/stocks").await.status(), 503);
     assert_eq!(client.get("/healthz").await.status(), 200);
     drop(second);
-    eventually(PATIENCE, async || {
-        client.get("/v1/stocks").await.status() == 200
-    })
-    .await;
+    eventually(async || client.get("/v1/stocks").await.status() == 200).await;
 }

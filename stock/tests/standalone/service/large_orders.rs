@@ -26,7 +26,7 @@ async fn fill(client: &Client, path: &'static str, body: &Value) -> usize {
         request.spawn(async move { sender.post(path, body).await });
         let waits = async || under_way(client).await > waiting;
         tokio::select! {
-            () = eventually(Duration::from_secs(60), waits) => {}
+            () = eventually(waits) => {}
             Some(response) = request.join_next() => {
                 response.unwrap().is_problem(503, "overloaded");
                 return waiting;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::json;
 use stock::operation::StockKey;
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -60,7 +60,8 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
     let head = "POST /v1/stocks/1/0/lock HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 20\r\n\r\n{";
     stream.write_all(head.as_bytes()).await.unwrap();
     let mut answer = vec![0; 4_096];
-    let read = tokio::time::timeout(Duration::from_secs(10), stream.read(&mut answer))
+    // The limit is below the default request timeout of 30 s.
+    let read = tokio::time::timeout(Duration::from_secs(20), stream.read(&mut answer))
         .await
         .unwrap()
         .unwrap();
@@ -101,10 +102,10 @@ async fn slow_bodies_are_as_bounded_as_work() {
             .status
             == 404
     };
-    eventually(Duration::from_secs(10), is_let_in).await;
+    eventually(is_let_in).await;
     slow[0].write_all(b"\"quantity\":2}").await.unwrap();
     let mut answer = vec![0; 4_096];
-    let read = tokio::time::timeout(Duration::from_secs(10), slow[0].read(&mut answer))
+    let read = tokio::time::timeout(PATIENCE, slow[0].read(&mut answer))
         .await
         .unwrap()
         .unwrap();
@@ -118,7 +119,11 @@ async fn slow_bodies_are_as_bounded_as_work() {
 /// Otherwise an orchestrator would restart a healthy instance that has many clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn health_checks_are_answered_when_all_connections_are_taken() {
-    let running = Running::with(|service| service.clients = 2).await;
+    let running = Running::with(|service| {
+        service.clients = 2;
+        service.idle_timeout = 10 * PATIENCE;
+    })
+    .await;
     let address = running.service.as_ref().unwrap().address();
     let mut idle = Vec::new();
     for _ in 0..2 {
@@ -138,7 +143,7 @@ async fn health_checks_are_answered_when_all_connections_are_taken() {
     assert_eq!(refused.headers["connection"], "close");
     drop(idle.pop());
     let is_served = async || running.client.get("/v1/stocks?variant_id=1").await.status == 200;
-    eventually(Duration::from_secs(10), is_served).await;
+    eventually(is_served).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -203,13 +208,10 @@ async fn an_operation_goes_on_when_its_client_hangs_up() {
             .unwrap()
             .contains(UNDER_WAY)
     };
-    eventually(Duration::from_secs(10), begun).await;
+    eventually(begun).await;
     drop(stream);
     in_the_way.release().await.unwrap();
-    eventually(Duration::from_secs(10), async || {
-        running.client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 2
-    })
-    .await;
+    eventually(async || running.client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 2).await;
     let again = running
         .client
         .change(1, "lock", json!({"quantity": 2, "request_id": "gone"}))

@@ -1,10 +1,8 @@
 //! Operations, one or several, and their errors.
 
-use std::time::Duration;
-
 use reqwest::Method;
 use serde_json::{Value, json};
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::migrated;
 use crate::support::service::{Answer, Client, Running, config, open};
@@ -201,7 +199,7 @@ async fn a_request_that_comes_again_changes_nothing_also_after_a_restart() {
         .await
         .ok();
     assert!(running.service.take().unwrap().close().await);
-    assert!(running.instance.close(Duration::from_secs(10)).await);
+    assert!(running.instance.close(PATIENCE).await);
 
     let mut config = config(&[("DATABASE_URL", &running.database())]);
     config.bind = ([127, 0, 0, 1], 0).into();
@@ -211,7 +209,7 @@ async fn a_request_that_comes_again_changes_nothing_also_after_a_restart() {
     assert_eq!(again.headers["stock-replayed"], "true");
     assert_eq!(again.replayed(), first);
     assert_eq!(client.get("/v1/stocks/1/0").await.ok()["locked_stock"], 3);
-    assert!(service.close().await && instance.close(Duration::from_secs(10)).await);
+    assert!(service.close().await && instance.close(PATIENCE).await);
 }
 
 /// Many clients repeat a request automatically after a 503. Without an id, this would be a second change.
@@ -384,10 +382,7 @@ async fn holds_are_listed_and_expire() {
         .get("/v1/orders/%20/holds")
         .await
         .is_problem(422, "invalid_request");
-    eventually(Duration::from_secs(20), async || {
-        client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 0
-    })
-    .await;
+    eventually(async || client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 0).await;
     client
         .change(1, "reserve", json!({"quantity": 2, "order_id": "o/1"}))
         .await

@@ -89,7 +89,7 @@ async fn a_conflict_says_what_became_of_the_order() {
     cart["expires_in"] = json!(1);
     send(client, "cart/lock", cart).await.ok();
     let has_expired = async || client.get("/v1/orders/cart").await.ok()["lines"][0]["expired"] == 3;
-    testkit::eventually(std::time::Duration::from_secs(30), has_expired).await;
+    testkit::eventually(has_expired).await;
     let late = send(client, "cart/reserve", json!({})).await;
     late.is_problem(409, "hold_expired");
     assert_says(&late, "3 expired");

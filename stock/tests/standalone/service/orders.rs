@@ -330,7 +330,7 @@ async fn unlocking_an_expired_hold_says_that_the_units_are_free() {
     order(client, "extend", json!({"expires_in": 1})).await.ok();
     let has_expired =
         async || client.get("/v1/orders/44/holds").await.ok()["items"][0]["state"] == "expired";
-    testkit::eventually(std::time::Duration::from_secs(30), has_expired).await;
+    testkit::eventually(has_expired).await;
     for answer in [
         order(client, "unlock", json!({})).await,
         client

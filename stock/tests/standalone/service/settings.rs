@@ -2,6 +2,7 @@
 
 use stock::instance::{Instance, Mode};
 use stock::settings::SettingsError;
+use testkit::PATIENCE;
 
 use crate::support::service::config;
 
@@ -12,7 +13,7 @@ async fn an_instance_with_other_lock_nodes_is_refused() {
     let first = Instance::open(&config(&[("DATABASE_URL", &database)]), Mode::Service)
         .await
         .unwrap();
-    first.close(std::time::Duration::from_secs(5)).await;
+    first.close(PATIENCE).await;
     let others = [
         ("DATABASE_URL", &*database),
         ("REDLOCK_NODES", "redis://:hush@127.0.0.1:1"),

@@ -1,10 +1,8 @@
 //! The shutdown: requests in flight are answered, and changes are finished.
 
-use std::time::Duration;
-
 use serde_json::json;
 use stock::operation::StockKey;
-use testkit::eventually;
+use testkit::{PATIENCE, eventually};
 
 use crate::support::own_process::own_process;
 use crate::support::service::Running;
@@ -25,15 +23,12 @@ async fn requests_in_flight_are_answered_and_new_ones_refused() {
     let service = running.service.take().unwrap();
     let address = service.address();
     let closing = tokio::spawn(service.close());
-    eventually(Duration::from_secs(5), async || {
-        tokio::net::TcpStream::connect(address).await.is_err()
-    })
-    .await;
+    eventually(async || tokio::net::TcpStream::connect(address).await.is_err()).await;
     assert!(!closing.is_finished(), "a client waits for an answer");
     in_the_way.release().await.unwrap();
     assert_eq!(in_flight.await.unwrap().ok()["locked_stock"], 2);
     assert!(closing.await.unwrap());
-    assert!(running.instance.close(Duration::from_secs(10)).await);
+    assert!(running.instance.close(PATIENCE).await);
     assert!(running.instance.locks().redlock.leases(1).is_empty());
 }
 
@@ -47,7 +42,7 @@ async fn a_room_full_of_watchers_does_not_hold_up_the_end() {
         .await
         .unwrap();
     let service = running.service.take().unwrap();
-    let closed = tokio::time::timeout(Duration::from_secs(10), service.close()).await;
+    let closed = tokio::time::timeout(PATIENCE, service.close()).await;
     assert!(closed.unwrap());
     drop(watching);
 }

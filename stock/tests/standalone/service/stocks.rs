@@ -40,7 +40,7 @@ async fn a_record_is_made_once_and_read_from_the_nearest_level() {
             .await;
         client.get(&path).await.headers["x-cache"] == "local"
     };
-    testkit::eventually(std::time::Duration::from_secs(10), knows).await;
+    testkit::eventually(knows).await;
 }
 
 /// A PUT that changes nothing must not look as if it had set the stock.
@@ -94,7 +94,7 @@ async fn a_record_of_another_instance_comes_from_the_database_first() {
     assert_eq!(read.ok()["stock"], 3);
     let is_known =
         async || running.client.get("/v1/stocks/1/0").await.headers["x-cache"] == "local";
-    testkit::eventually(std::time::Duration::from_secs(10), is_known).await;
+    testkit::eventually(is_known).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

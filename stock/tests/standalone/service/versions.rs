@@ -1,7 +1,5 @@
 //! Changes with an expected version, and repeated requests.
 
-use std::time::Duration;
-
 use serde_json::json;
 use testkit::eventually;
 
@@ -76,10 +74,7 @@ async fn a_repeated_reservation_says_how_its_hold_stands_now() {
     let lock = json!({"quantity": 2, "order_id": "42", "expires_in": 1, "request_id": "once"});
     let first = client.change(1, "lock", lock.clone()).await.ok();
     assert!(first.get("replayed").is_none(), "{first}");
-    eventually(Duration::from_secs(20), async || {
-        client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 0
-    })
-    .await;
+    eventually(async || client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 0).await;
     let again = client.change(1, "lock", lock).await.ok();
     let hold = &again["holds"][0];
     assert_eq!(

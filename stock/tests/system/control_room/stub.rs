@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -62,10 +61,7 @@ impl Stub {
 
     /// Sends this text to the clients. Waits for a client if there is none.
     pub(crate) async fn say(&self, text: &str) {
-        testkit::eventually(Duration::from_secs(10), async || {
-            self.said.receiver_count() > 0
-        })
-        .await;
+        testkit::eventually(async || self.said.receiver_count() > 0).await;
         self.said.send(Some(text.to_owned())).unwrap();
     }
 

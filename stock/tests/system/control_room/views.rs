@@ -3,10 +3,11 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 use stock::instance::Mode;
+use testkit::PATIENCE;
 
 use super::PHONE;
 use crate::support::browser::Browser;
-use crate::support::control_room::{DESKTOP, Running, SOON};
+use crate::support::control_room::{DESKTOP, Running};
 
 const MARKUP: &str = "<img src=x onerror=alert(1)> & \"Tee\"";
 const REASON: &str = "<b>broken</b>";
@@ -40,7 +41,7 @@ async fn shop() -> Running {
 async fn view(browser: &Browser, title: &str) -> String {
     let shown = "document.querySelector('#view:not([aria-busy]) h2')?.textContent";
     browser
-        .becomes(SOON, &format!("{shown} === {}", json!(title)))
+        .becomes(PATIENCE, &format!("{shown} === {}", json!(title)))
         .await;
     let cells = "return [...document.querySelectorAll('#view :is(h3, p, dd, td)')]\
                  .map((cell) => cell.textContent.trim()).filter(Boolean).join(' ')";
@@ -80,10 +81,10 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     browser.page.goto(&running.url("/")).await.unwrap();
     let nodes =
         "document.querySelector('#nodes-title').textContent.startsWith('In-process lock nodes')";
-    browser.becomes(SOON, nodes).await;
+    browser.becomes(PATIENCE, nodes).await;
     let link = format!("#records a[href=\"#/stock/{SNOWFLAKE}/0\"]");
     let exact = format!("document.querySelector('{link}')?.textContent === 'MUG'");
-    browser.becomes(SOON, &exact).await;
+    browser.becomes(PATIENCE, &exact).await;
 
     assert_eq!(
         search(&browser, " MUG ").await,
@@ -106,7 +107,7 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     search(&browser, "SHO").await;
     click(&browser, "Show more").await;
     let rows = "document.querySelectorAll('#view tbody tr').length";
-    browser.becomes(SOON, &format!("{rows} === 60")).await;
+    browser.becomes(PATIENCE, &format!("{rows} === 60")).await;
     assert_has(
         &search(&browser, "mug").await,
         "No SKU, variant, product or order",
@@ -127,7 +128,7 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     );
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelectorAll('#view .chart .level').length === 3",
         )
         .await;
@@ -146,7 +147,7 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     view(&browser, "All records").await;
     assert_eq!(browser.run(&format!("return {rows}")).await, json!(50));
     click(&browser, "Show more").await;
-    browser.becomes(SOON, &format!("{rows} === 63")).await;
+    browser.becomes(PATIENCE, &format!("{rows} === 63")).await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
     browser.close().await;
 }
@@ -217,7 +218,7 @@ async fn each_view_fits_a_desktop_and_a_phone_in_the_light_and_in_the_dark() {
             browser.page.goto(&running.url(address)).await.unwrap();
             view(&browser, title).await;
             browser
-                .becomes(SOON, "!document.querySelector('#view .chart:empty')")
+                .becomes(PATIENCE, "!document.querySelector('#view .chart:empty')")
                 .await;
             for theme in ["light", "dark"] {
                 browser
@@ -249,7 +250,7 @@ async fn an_address_leads_to_its_view_after_the_token_was_given() {
     browser.page.goto(&running.url("/#/stock")).await.unwrap();
     let log_in = async |token: &str| {
         browser
-            .becomes(SOON, "!document.querySelector('#login').hidden")
+            .becomes(PATIENCE, "!document.querySelector('#login').hidden")
             .await;
         let field = browser
             .page
@@ -261,14 +262,14 @@ async fn an_address_leads_to_its_view_after_the_token_was_given() {
     log_in("only-a-storefront").await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#refused').textContent.includes('monitor')",
         )
         .await;
     log_in("the-whole-page-0").await;
     browser
         .becomes(
-            SOON,
+            PATIENCE,
             "document.querySelector('#view-title')?.checkVisibility()",
         )
         .await;

@@ -1,7 +1,5 @@
 //! Instances write to two nodes of one cluster, as they do for a while after a failback.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use serde_json::json;
 use testkit::{RedisServer, SqlServer, eventually};
@@ -24,7 +22,7 @@ async fn both_nodes_are_one_database_and_may_take_the_same_number() {
         ];
         let service = Service::start(&settings).await;
         let has_cache = async || service.figure("stock_cache_connected").await > 0.5;
-        eventually(Duration::from_secs(30), has_cache).await;
+        eventually(has_cache).await;
         instances.push(service);
     }
     let clients: Vec<_> = instances.iter().map(|it| Client::new(it.url())).collect();

@@ -15,7 +15,7 @@ use crate::support::records;
 
 /// The longest time without an answer: the timeouts for a connection, a statement and a commit, eight seconds each, and
 /// a wait for a lease with the same delays.
-const PATIENCE: Duration = Duration::from_secs(30);
+const LONGEST_SILENCE: Duration = Duration::from_secs(30);
 
 /// The answers that a buyer got before the outage.
 struct Told {
@@ -81,12 +81,12 @@ async fn survives(
             .version
             > 8
     };
-    testkit::eventually(PATIENCE, sells).await;
+    testkit::eventually(sells).await;
     outage.begin(backend).await;
 
     let (mut answered, mut unknown) = (0, 0);
     for buyer in buyers {
-        let told = tokio::time::timeout(PATIENCE, buyer)
+        let told = tokio::time::timeout(LONGEST_SILENCE, buyer)
             .await
             .unwrap()
             .unwrap();
@@ -104,7 +104,11 @@ async fn survives(
     outage.end(backend).await;
     let store = migrated(&backend.url).await;
     // A COMMIT from before the server was paused may end only now.
-    backend.server().transactions_ended(PATIENCE).await.unwrap();
+    backend
+        .server()
+        .transactions_ended(LONGEST_SILENCE)
+        .await
+        .unwrap();
     let audit = records::explained(store.as_ref(), key).await;
     let locked = audit.record.levels.locked();
     assert!(
@@ -167,7 +171,7 @@ async fn only_a_commit_without_an_answer_is_unknown() {
             .expect("a rollback takes at most twice as long as an answer");
         (committed.unwrap_err(), changed.unwrap_err())
     };
-    let (committed, changed) = tokio::time::timeout(PATIENCE, ends).await.unwrap();
+    let (committed, changed) = tokio::time::timeout(LONGEST_SILENCE, ends).await.unwrap();
     assert_eq!(changed.code(), "store_unavailable", "{changed:?}");
     assert!(matches!(committed, StoreError::Unknown(_)), "{committed:?}");
 

@@ -16,8 +16,6 @@ use crate::support::backends::Backend;
 use crate::support::own_process::own_process;
 use crate::support::records;
 
-const SOON: Duration = Duration::from_secs(30);
-
 type Outcome = Result<Answer, RepositoryError>;
 
 /// A case of the test.
@@ -59,10 +57,10 @@ pub(crate) async fn killed_between_commit_and_its_answer(apart: &Apart, case: Ca
         let (repository, request) = (apart.repository.clone(), request.clone());
         async move { repository.apply(request).await }
     });
-    eventually(SOON, async || come.load(Ordering::SeqCst)).await;
+    eventually(async || come.load(Ordering::SeqCst)).await;
     fail::remove(apart.moment);
     if case.committed {
-        eventually(SOON, async || apart.entries(key).await == 2).await;
+        eventually(async || apart.entries(key).await == 2).await;
     }
     let outcome = killed(apart, case, asked).await;
     let id = id_of(&outcome, case);

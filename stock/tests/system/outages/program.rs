@@ -1,14 +1,10 @@
 //! The program with a database that is down, or silent at one of its addresses.
 
-use std::time::Duration;
-
 use testkit::{SilentHost, SqlServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::program::Service;
 use crate::support::records;
-
-const SOON: Duration = Duration::from_secs(20);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_whose_first_address_is_silent_is_reached_at_the_next() {
@@ -52,12 +48,12 @@ async fn an_outage_is_told_once_and_so_is_its_end() {
             times("unlocking expired holds works again"),
         )
     };
-    eventually(SOON, async || service.figure(done).await > 0.0).await;
+    eventually(async || service.figure(done).await > 0.0).await;
     let (outages, ends) = told();
     backend.server().kill().await.unwrap();
     let before = service.figure(failed).await;
-    eventually(SOON, async || service.figure(failed).await >= before + 3.0).await;
+    eventually(async || service.figure(failed).await >= before + 3.0).await;
     assert_eq!(told(), (outages + 1, ends), "{}", service.log());
     backend.server().restart().await.unwrap();
-    eventually(SOON, async || told().1 == ends + 1).await;
+    eventually(async || told().1 == ends + 1).await;
 }

@@ -1,7 +1,5 @@
 //! A database goes back in time. Consumers get every change or 410, and reads become right again.
 
-use std::time::Duration;
-
 use serde_json::json;
 use testkit::{RedisServer, SqlServer, eventually};
 
@@ -11,9 +9,6 @@ use crate::support::cluster::{self, Cluster, Kind};
 use crate::support::followed::versions;
 use crate::support::program::Service;
 use crate::support::service::Client;
-
-/// Far less than the five minutes for which records are cached.
-const SOON: Duration = Duration::from_secs(40);
 
 /// Two instances with a shared cache.
 struct Shop {
@@ -47,12 +42,13 @@ impl Shop {
         Client::new(self.instances[instance].url())
     }
 
+    /// Records are cached for five minutes, so their expiry cannot end this wait.
     async fn until_all_read(&self, variant: u64, available: u64) {
         for instance in 0..2 {
             let path = format!("/v1/stocks/{variant}/0");
             let client = self.client(instance);
             let is_right = async || client.get(&path).await.body["available_stock"] == available;
-            eventually(SOON, is_right).await;
+            eventually(is_right).await;
         }
     }
 
@@ -61,7 +57,7 @@ impl Shop {
         sell(&self.client(0), 2, 30).await;
         for instance in 0..2 {
             let client = self.client(instance);
-            eventually(SOON, async || client.get(cursor).await.status == 410).await;
+            eventually(async || client.get(cursor).await.status == 410).await;
         }
         assert_new_cursor_works(&self.client(1)).await;
         self.client(0)
@@ -75,7 +71,7 @@ async fn sell(client: &Client, variant: u64, units: u64) {
     for _ in 0..units {
         let body = json!({"quantity": 1, "request_id": format!("{:x}", rand::random::<u64>())});
         let is_sold = async || client.change(variant, "lock", body.clone()).await.status == 200;
-        eventually(SOON, is_sold).await;
+        eventually(is_sold).await;
     }
 }
 

@@ -13,8 +13,6 @@ use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 
-const SOON: Duration = Duration::from_secs(20);
-
 /// How long another writer holds a row.
 const HELD: Duration = Duration::from_millis(900);
 
@@ -102,7 +100,7 @@ async fn row_locks_tell_waits_commits_and_conflicts() {
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&[key]).await.unwrap();
     let waiting = tokio::spawn(async move { repository.change(lock(key, 1)).await });
-    eventually(SOON, async || figures.grown("stock_conflicts_total") >= 1.0).await;
+    eventually(async || figures.grown("stock_conflicts_total") >= 1.0).await;
     holder.rollback().await;
     waiting.await.unwrap().unwrap();
 }
@@ -172,7 +170,7 @@ async fn held_row(backend: &Backend, repository: &Redlocked, key: StockKey, figu
         let repository = repository.clone();
         async move { repository.change(lock(key, 1)).await }
     });
-    eventually(SOON, async || figures.grown("stock_alone_total") >= 1.0).await;
+    eventually(async || figures.grown("stock_alone_total") >= 1.0).await;
     tokio::time::sleep(HELD).await;
     holder.rollback().await;
     waiting.await.unwrap().unwrap();
@@ -188,7 +186,7 @@ async fn held_row(backend: &Backend, repository: &Redlocked, key: StockKey, figu
 /// The row has a larger token than the lease.
 async fn stale_lease(backend: &Backend, repository: &Redlocked, key: StockKey, figures: &Figures) {
     // An old lease and a known row must be gone first.
-    eventually(SOON, async || {
+    eventually(async || {
         let ahead = format!(
             "UPDATE product_stocks SET fence = fence + 100000000 WHERE variant_id = {}",
             key.variant_id

@@ -133,10 +133,7 @@ pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend)
         "the others were delayed again for {later:?}"
     );
     // The server ends the session of the stopped process a second after the longest lease.
-    eventually(Duration::from_secs(20), async || {
-        waiting.slowest() > Duration::ZERO
-    })
-    .await;
+    eventually(async || waiting.slowest() > Duration::ZERO).await;
     let took = began.elapsed();
     assert!(
         took < TTL + Duration::from_secs(3),

@@ -13,8 +13,6 @@ use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 
-const SOON: Duration = Duration::from_secs(20);
-
 /// The longest delay of a batch that meets the first locked row. MySQL waits for a row for at least a second, and
 /// checks its clock once a second.
 const FIRST: Duration = Duration::from_millis(2_500);
@@ -28,14 +26,14 @@ pub(crate) async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Ba
     let repository = Redlocked::new(backend.leased.clone(), sim_locks());
     let (stuck, free) = (make(&repository, 3).await, make(&repository, 6).await);
     let (waiting, going) = (Rush::on(&repository, &stuck), Rush::on(&repository, &free));
-    eventually(SOON, async || figure(COMMITS) > 20).await;
+    eventually(async || figure(COMMITS) > 20).await;
     going.slowest();
     let (mut holders, began) = (Vec::new(), Instant::now());
     for (number, key) in (1..).zip(&stuck) {
         let mut holder = backend.store.begin().await.unwrap();
         assert_eq!(holder.lock_rows(&[*key]).await.unwrap().len(), 1);
         holders.push(holder);
-        eventually(SOON, async || figure(ALONE) >= number).await;
+        eventually(async || figure(ALONE) >= number).await;
         // Delayed requests are answered by now.
         tokio::time::sleep(Duration::from_millis(300)).await;
         let slowest = going.slowest();
@@ -87,7 +85,7 @@ async fn many_stuck_rows_do_not_fill_every_place() {
         let repository = repository.clone();
         waiting.spawn(async move { repository.change(lock(key, 1)).await });
     }
-    eventually(SOON, async || figure(ALONE) >= stuck.len() as u64).await;
+    eventually(async || figure(ALONE) >= stuck.len() as u64).await;
 
     let began = Instant::now();
     let missing = repository
@@ -106,7 +104,7 @@ async fn many_stuck_rows_do_not_fill_every_place() {
         let repository = repository.clone();
         async move { repository.change(lock(briefly, 1)).await }
     });
-    eventually(SOON, async || figure(ALONE) > stuck.len() as u64).await;
+    eventually(async || figure(ALONE) > stuck.len() as u64).await;
     other.rollback().await;
     changed.await.unwrap().unwrap();
     let took = began.elapsed();

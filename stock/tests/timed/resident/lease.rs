@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use stock::repository::StockRepository;
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually_within};
 
 use crate::servers::resident::lease::is_free;
 use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, open};
+use crate::support::resident::open;
 
 /// A lease lasts ten seconds and is renewed. Other instances do not have to wait for its end.
 #[tokio::test(flavor = "multi_thread")]
@@ -23,7 +23,7 @@ async fn a_sync_task_that_fails_releases_its_lease() {
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert!(
         !is_free(&locks_on(&nodes)).await,
         "it keeps the lease while all is well"
@@ -31,9 +31,9 @@ async fn a_sync_task_that_fails_releases_its_lease() {
     fail::cfg("resident-before-removal", "return").unwrap();
     resident.change(lock(key, 1)).await.unwrap();
     let others = locks_on(&nodes);
-    eventually(Duration::from_secs(3), async || is_free(&others).await).await;
+    eventually_within(Duration::from_secs(3), async || is_free(&others).await).await;
     fail::remove("resident-before-removal");
-    resident.settle(SOON).await.unwrap();
+    resident.settle(PATIENCE).await.unwrap();
     assert_eq!(
         records::explained(backend.store.as_ref(), key)
             .await

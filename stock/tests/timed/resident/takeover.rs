@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use stock::operation::StockKey;
 use stock::repository::StockRepository;
 use stock::request::RequestId;
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::records;
@@ -20,8 +20,6 @@ const WRITTEN: &str = "redlocked-before-commit";
 
 /// The database has the orders, and the stream in Redis still has them too.
 const COMMITTED: &str = "resident-before-removal";
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// How long after the end of the lease another instance takes over.
 const GRACE: Duration = Duration::from_secs(4);
@@ -60,7 +58,7 @@ impl Scene {
                 .version
                 > 0
         };
-        eventually(SOON, written).await;
+        eventually(written).await;
         let second = Seller::start(&place).await;
         second.sell(key).await;
         Self {
@@ -87,7 +85,7 @@ impl Scene {
     /// Waits until the other instance has written more orders, soon after the end of the old lease.
     async fn is_taken_over(&self) {
         let (since, before) = (Instant::now(), self.written().await);
-        eventually(SOON, async || self.written().await > before).await;
+        eventually(async || self.written().await > before).await;
         assert!(
             since.elapsed() < TTL + GRACE,
             "it took {:?}",
@@ -105,7 +103,7 @@ impl Scene {
             answered.len()
         );
         let resident = self.place.open().await;
-        resident.settle(SOON).await.unwrap();
+        resident.settle(PATIENCE).await.unwrap();
         let audit = records::explained(self.backend.store.as_ref(), self.key).await;
         let entries = usize::try_from(audit.log.entries).unwrap();
         assert_eq!(
@@ -137,7 +135,7 @@ impl Scene {
                 .agrees()
         );
         assert!(resident.refused().await.unwrap().is_empty());
-        resident.close(SOON).await.unwrap();
+        resident.close(PATIENCE).await.unwrap();
     }
 
     async fn logged(&self, ids: &[RequestId]) -> Vec<RequestId> {
@@ -164,7 +162,7 @@ async fn stopped_at(moment: &str) {
     scene.first.resume();
     // It notices that its lease is lost, and continues to sell.
     let before = scene.written().await;
-    eventually(SOON, async || scene.written().await > before + 100).await;
+    eventually(async || scene.written().await > before + 100).await;
     scene.adds_up(0).await;
 }
 

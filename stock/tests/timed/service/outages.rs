@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use crate::servers::service::health::start_with_nodes;
 use crate::support::backends::open;
 use crate::support::service::{READY, Running};
-use crate::support::shop::{SOON, Shop, figure};
+use crate::support::shop::{Shop, figure};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_lock_nodes_hold_up_writes_for_two_seconds() {
@@ -55,10 +55,10 @@ async fn waiting_writes_leave_connections_to_reads() {
         orders.spawn(async move { client.change(1, "lock", json!({"quantity": 1})).await });
     }
     let all_wait = async || figure(client, "stock_requests_under_way").await == 8.0;
-    eventually(SOON, all_wait).await;
+    eventually(all_wait).await;
     let at_the_row = "SELECT COUNT(*) FROM information_schema.processlist
         WHERE db = DATABASE() AND info LIKE '%FOR UPDATE%' AND id <> CONNECTION_ID()";
-    eventually(SOON, async || shop.number(at_the_row).await >= Some(2)).await;
+    eventually(async || shop.number(at_the_row).await >= Some(2)).await;
 
     client.get("/v1/stocks?variant_id=1").await.ok();
     client.until_readyz_contains(READY).await;

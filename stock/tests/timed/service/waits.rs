@@ -36,7 +36,7 @@ async fn requests_are_served_for_a_while_after_sigterm() {
     program.client.make(1, 5).await;
     program.signal(Signal::TERM);
     let signalled = Instant::now();
-    testkit::eventually(Duration::from_secs(2), async || {
+    testkit::eventually_within(Duration::from_secs(2), async || {
         program.client.get("/readyz").await.status == 503
     })
     .await;

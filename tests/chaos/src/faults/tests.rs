@@ -19,8 +19,6 @@ use super::node::{How, Node, NodeFault};
 /// How long to wait for a server that may not answer.
 const SILENT: Duration = Duration::from_millis(300);
 
-const SOON: Duration = Duration::from_secs(10);
-
 async fn answers(node: &Node) -> bool {
     let reply = timeout(SILENT, node.server.command(&["PING"])).await;
     matches!(reply, Ok(Ok(Reply::Text(_))))
@@ -39,7 +37,7 @@ async fn is_done_and_undone(node: &Arc<Node>, how: How) -> bool {
     assert!(!answers(node).await, "{how:?} is not done");
     assert!(fault.bites().await);
     fault.undo().await.unwrap();
-    eventually(SOON, async || answers(node).await).await;
+    eventually(async || answers(node).await).await;
     node.server.keys("told").await.len() == 1
 }
 
@@ -58,7 +56,7 @@ async fn is_hurt(server: &Arc<SqlServer>, how: DatabaseHow) {
     fault.inject().await.unwrap();
     assert!(!is_queried(server).await, "{} is not done", fault.name());
     fault.undo().await.unwrap();
-    eventually(SOON, async || is_queried(server).await).await;
+    eventually(async || is_queried(server).await).await;
 }
 
 /// Sets a key over a connection. Returns whether an answer comes within that time.

@@ -1,7 +1,6 @@
 //! A Redis Cluster of three primaries, or of one.
 
 use std::ops::RangeInclusive;
-use std::time::Duration;
 
 use crate::error::StartError;
 use crate::eventually::eventually;
@@ -11,8 +10,6 @@ use crate::resp::Reply;
 
 /// The slots of each shard at the start.
 const SLOTS: [RangeInclusive<u16>; 3] = [0..=5460, 5461..=10922, 10923..=16383];
-/// How long the servers may take to find each other.
-const GOSSIP: Duration = Duration::from_secs(60);
 
 /// A running cluster. Its servers are stopped when this value is dropped.
 ///
@@ -226,8 +223,5 @@ async fn run(server: &RedisServer, command: &str) -> String {
 }
 
 async fn until_shown(server: &RedisServer, command: &str, text: &str) {
-    eventually(GOSSIP, || async {
-        run(server, command).await.contains(text)
-    })
-    .await;
+    eventually(|| async { run(server, command).await.contains(text) }).await;
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use crate::error::StartError;
-use crate::eventually::eventually;
+use crate::eventually::eventually_within;
 use crate::redis::{RedisServer, Sentinel};
 use crate::resp::Reply;
 
@@ -36,7 +36,7 @@ impl SentinelGroup {
         for _ in 0..=replicas {
             group.add_server().await?;
         }
-        eventually(GOSSIP, async || group.replicas_of(0).await == replicas).await;
+        eventually_within(GOSSIP, async || group.replicas_of(0).await == replicas).await;
         for user in USERS {
             let port = group.servers[0].port();
             let settings = format!(
@@ -45,7 +45,7 @@ impl SentinelGroup {
             );
             group.sentinels.push(Sentinel::start(&settings).await?);
         }
-        eventually(GOSSIP, async || group.is_acquainted().await).await;
+        eventually_within(GOSSIP, async || group.is_acquainted().await).await;
         Ok(group)
     }
 
@@ -119,8 +119,8 @@ impl SentinelGroup {
     /// If no failover happens.
     pub async fn fail_over(&self) -> usize {
         let old = self.named_by(0).await;
-        eventually(GOSSIP, async || self.sentinels[0].begins_failover().await).await;
-        eventually(GOSSIP, async || self.named_by(0).await != old).await;
+        eventually_within(GOSSIP, async || self.sentinels[0].begins_failover().await).await;
+        eventually_within(GOSSIP, async || self.named_by(0).await != old).await;
         self.named_by(0).await.expect("the Sentinel names a server")
     }
 

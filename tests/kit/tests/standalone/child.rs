@@ -1,11 +1,8 @@
 //! The lines and the log of a child.
 
 use std::process::Command;
-use std::time::Duration;
 
-use testkit::Child;
-
-const SOON: Duration = Duration::from_secs(30);
+use testkit::{Child, PATIENCE};
 
 fn shell(script: &str) -> Child {
     Child::spawn_with_log(Command::new("sh").args(["-c", script])).unwrap()
@@ -16,8 +13,8 @@ async fn the_output_has_the_unread_lines_and_the_whole_log() {
     let child =
         shell("read word; echo noise; echo got $word; cat; echo rest; echo bye >&2; exit 3");
     child.say("hello").await.unwrap();
-    assert_eq!(child.line_after("got ", SOON).await.unwrap(), "hello");
-    let output = child.output(SOON).await.unwrap();
+    assert_eq!(child.line_after("got ", PATIENCE).await.unwrap(), "hello");
+    let output = child.output(PATIENCE).await.unwrap();
     assert_eq!(output.stdout, b"rest\n");
     assert_eq!(output.stderr, b"bye\n");
     assert_eq!(output.status.code(), Some(3));
@@ -26,8 +23,8 @@ async fn the_output_has_the_unread_lines_and_the_whole_log() {
 #[tokio::test]
 async fn each_line_of_the_log_is_found_once() {
     let child = shell("printf 'step 1\\nnoise\\nstep 2\\n' >&2");
-    assert_eq!(child.logged("step", SOON).await.unwrap(), "step 1");
-    assert_eq!(child.logged("step", SOON).await.unwrap(), "step 2");
-    let error = child.logged("step", SOON).await.unwrap_err();
+    assert_eq!(child.logged("step", PATIENCE).await.unwrap(), "step 1");
+    assert_eq!(child.logged("step", PATIENCE).await.unwrap(), "step 2");
+    let error = child.logged("step", PATIENCE).await.unwrap_err();
     assert!(error.to_string().contains("has ended"), "{error}");
 }

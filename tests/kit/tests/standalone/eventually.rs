@@ -3,23 +3,18 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use testkit::eventually;
+use testkit::{PATIENCE, eventually, eventually_within};
 
 #[tokio::test]
 async fn eventually_waits_until_the_condition_holds() {
     let looks = AtomicU32::new(0);
-    eventually(Duration::from_secs(5), async || {
-        looks.fetch_add(1, Ordering::Relaxed) == 3
-    })
-    .await;
+    eventually(async || looks.fetch_add(1, Ordering::Relaxed) == 3).await;
     assert_eq!(looks.load(Ordering::Relaxed), 4);
 }
 
 #[tokio::test]
 #[should_panic(expected = "standalone/eventually.rs")]
 async fn eventually_gives_up_and_names_the_line() {
-    let never = eventually(Duration::from_millis(20), || async { false });
-    tokio::time::timeout(Duration::from_secs(5), never)
-        .await
-        .unwrap();
+    let never = eventually_within(Duration::from_millis(20), || async { false });
+    tokio::time::timeout(PATIENCE, never).await.unwrap();
 }

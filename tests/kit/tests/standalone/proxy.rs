@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use testkit::{Delivery, Direction, Mode, Proxy};
+use testkit::{Delivery, Direction, Mode, PATIENCE, Proxy};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -32,7 +32,7 @@ async fn forwards_both_ways_and_passes_the_end_on() {
     server.write_all(b"answer").await.unwrap();
     arrives(&mut client, b"answer").await;
     client.shutdown().await.unwrap();
-    let end = timeout(Duration::from_secs(5), server.read(&mut [0; 1]))
+    let end = timeout(PATIENCE, server.read(&mut [0; 1]))
         .await
         .expect("ends in time");
     assert_eq!(end.unwrap(), 0);
@@ -103,13 +103,9 @@ async fn a_reset_breaks_both_sides_also_in_a_black_hole() {
         } = line().await;
         proxy.set(mode);
         proxy.reset_connections();
-        let reset = timeout(Duration::from_secs(5), client.read(&mut [0; 1]))
-            .await
-            .unwrap();
+        let reset = timeout(PATIENCE, client.read(&mut [0; 1])).await.unwrap();
         assert_eq!(reset.unwrap_err().kind(), ErrorKind::ConnectionReset);
-        let reset = timeout(Duration::from_secs(5), server.read(&mut [0; 1]))
-            .await
-            .unwrap();
+        let reset = timeout(PATIENCE, server.read(&mut [0; 1])).await.unwrap();
         assert_eq!(reset.unwrap_err().kind(), ErrorKind::ConnectionReset);
     }
 }
@@ -123,9 +119,7 @@ async fn dropped_it_closes_port_and_connections() {
     } = line().await;
     let addr = proxy.addr();
     drop(proxy);
-    let read = timeout(Duration::from_secs(5), client.read(&mut [0; 1]))
-        .await
-        .unwrap();
+    let read = timeout(PATIENCE, client.read(&mut [0; 1])).await.unwrap();
     assert!(!matches!(read, Ok(1..)), "the connection lives on");
     assert!(TcpStream::connect(addr).await.is_err());
 }
@@ -151,7 +145,7 @@ async fn each_connection_has_its_own_hook_which_changes_bytes_and_closes() {
         }
         line.server.write_all(b"pong").await.unwrap();
         arrives(&mut line.client, b"pong1").await;
-        let end = timeout(Duration::from_secs(5), line.client.read(&mut [0; 1])).await;
+        let end = timeout(PATIENCE, line.client.read(&mut [0; 1])).await;
         assert_eq!(end.unwrap().unwrap(), 0);
         proxy = line.proxy;
     }

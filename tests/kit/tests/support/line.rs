@@ -1,8 +1,6 @@
 //! A connection through a proxy, and what arrives at its ends.
 
-use std::time::Duration;
-
-use testkit::Proxy;
+use testkit::{PATIENCE, Proxy};
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -33,7 +31,7 @@ pub(crate) async fn connect(proxy: Proxy, listener: &TcpListener) -> Line {
 
 pub(crate) async fn arrives(stream: &mut TcpStream, expected: &[u8]) {
     let mut bytes = vec![0; expected.len()];
-    timeout(Duration::from_secs(5), stream.read_exact(&mut bytes))
+    timeout(PATIENCE, stream.read_exact(&mut bytes))
         .await
         .expect("arrives in time")
         .unwrap();

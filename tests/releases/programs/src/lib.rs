@@ -8,6 +8,11 @@
     reason = "a recording never changes, and may use deprecated names"
 )]
 
+// The test kit is not released, so it may change. The examples see it as it was when they were
+// recorded: their `eventually` takes a limit. New examples must call `eventually_within`.
+extern crate self as testkit;
+use kit::{eventually_within as eventually, *};
+
 /// The examples of each release.
 mod examples {
     include!(concat!(env!("OUT_DIR"), "/examples.rs"));

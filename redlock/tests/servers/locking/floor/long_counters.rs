@@ -3,12 +3,12 @@
 use std::time::Instant;
 
 use redlock::Redlock;
-use testkit::{RedisCluster, RedisServer, eventually};
+use testkit::{PATIENCE, RedisCluster, RedisServer, eventually};
 
 use super::TTL;
 use crate::support::cli::{assert_status, json, output, script, stdout};
 use crate::support::counters::{
-    FLOOR, HOUR, MINUTE, assert_long, assert_short, counter_life, time_of_day, token_of,
+    FLOOR, HOUR, assert_long, assert_short, counter_life, time_of_day, token_of,
 };
 use crate::support::managed::sharded_database;
 use crate::support::users::{against, rules_of_the_guide, user};
@@ -66,7 +66,7 @@ async fn locks_go_on_while_the_floor_is_forbidden_and_use_it_again_afterwards() 
     drop(redlock.try_lock("new").await.unwrap());
 
     command(&server, &["ACL", "SETUSER", "locks", "allkeys"]).await;
-    eventually(MINUTE, async || {
+    eventually(async || {
         token_of(&redlock, "later").await;
         counter_life(&server, "app:later").await < HOUR
     })
@@ -95,7 +95,7 @@ async fn requests_for_a_forbidden_name_recheck_the_floor_at_most_once_a_second()
     for _ in 0..30 {
         redlock.try_lock("forbidden").await.unwrap_err();
         // The attempt's release must not share a call with the next attempt.
-        assert!(redlock.close(MINUTE).await);
+        assert!(redlock.close(PATIENCE).await);
     }
     let checks = checks().await - before;
     assert!(checks <= 1 + start.elapsed().as_secs(), "{checks} checks");

@@ -15,7 +15,7 @@ async fn remove_the_shard_of_c(cluster: &RedisCluster) {
         let nodes = command(&cluster.shards()[0], &["CLUSTER", "NODES"]).await;
         nodes.text().unwrap().contains(" 7365 ")
     };
-    eventually(60 * SECOND, has_heard).await;
+    eventually(has_heard).await;
     command(&cluster.shards()[1], &["FLUSHALL"]).await;
     command(&cluster.shards()[1], &["CLUSTER", "RESET", "SOFT"]).await;
 }
@@ -24,10 +24,7 @@ async fn remove_the_shard_of_c(cluster: &RedisCluster) {
 async fn keeps_its_lease_when_the_shard_leaves(cluster: &RedisCluster, redlock: &Redlock) {
     let guard = redlock.lock("c").renew(false).await.unwrap();
     remove_the_shard_of_c(cluster).await;
-    eventually(60 * SECOND, async || {
-        guard.extend(600 * SECOND).await.is_ok()
-    })
-    .await;
+    eventually(async || guard.extend(600 * SECOND).await.is_ok()).await;
     drop(redlock.try_lock("{c}:new").await.unwrap());
     guard.release().await.unwrap();
 }

@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use redlock::{LossReason, Redlock, RestartGuard};
-use testkit::{Delivery, Direction, Mode, Port, Proxy, RedisServer, Sentinel, eventually};
+use testkit::{
+    Delivery, Direction, Mode, PATIENCE, Port, Proxy, RedisServer, Sentinel, eventually,
+};
 
 use crate::support::cli::{assert_status, stderr};
 use crate::support::sentinels::{
@@ -55,11 +57,11 @@ async fn a_move_keeps_the_leases_that_the_new_primary_has_and_reports_the_others
     point(&sentinels[0], new.addr()).await;
     point(&sentinels[1], new.addr()).await;
     for guard in lost {
-        let loss = tokio::time::timeout(60 * SECOND, guard.lost()).await;
+        let loss = tokio::time::timeout(PATIENCE, guard.lost()).await;
         assert_eq!(loss, Ok(LossReason::Quorum));
     }
     let is_renewed = async || command(&new, &["TTL", "copied"]).await.int() > Some(60);
-    eventually(60 * SECOND, is_renewed).await;
+    eventually(is_renewed).await;
     copied.release().await.unwrap();
 }
 
@@ -80,7 +82,7 @@ async fn a_fresh_primary_grants_no_lock_to_a_connected_or_a_new_process() {
     for sentinel in &sentinels {
         point(sentinel, new.addr()).await;
     }
-    eventually(60 * SECOND, async || !guard.is_valid()).await;
+    eventually(async || !guard.is_valid()).await;
     for redlock in [&connected, &guarded(&url, 4 * SECOND)] {
         let error = redlock.try_lock("job").await.unwrap_err();
         let text = error.to_string();
@@ -115,7 +117,7 @@ async fn one_restarted_sentinel_does_not_delay_a_new_process() {
     let patient = builder.restart_guard(RestartGuard::For(5 * SECOND));
     drop(patient.build().unwrap().lock("warm-up").await.unwrap());
     // The client waits only briefly for the third vote, which a busy machine may delay.
-    eventually(60 * SECOND, async || {
+    eventually(async || {
         sentinels[0].restart().await.unwrap();
         guarded(&url, 2 * SECOND).try_lock("job").await.is_ok()
     })
@@ -144,7 +146,7 @@ async fn a_client_follows_a_majority_that_names_the_new_primary_by_two_addresses
     let alias = Proxy::start(new.addr()).await;
     point(&sentinels[0], new.addr()).await;
     point(&sentinels[1], alias.addr()).await;
-    eventually(60 * SECOND, async || !guard.is_valid()).await;
+    eventually(async || !guard.is_valid()).await;
 }
 
 /// Returns a proxy that drops all bytes of the connections from before the last rise of `outages`.
@@ -208,7 +210,7 @@ async fn a_connected_client_goes_on_and_warns_while_all_sentinels_are_dead_or_hu
                 .iter()
                 .any(|(_, line)| line.contains(words))
         };
-        eventually(60 * SECOND, async || {
+        eventually(async || {
             redlock
                 .try_lock("job")
                 .await
@@ -224,7 +226,7 @@ async fn a_connected_client_goes_on_and_warns_while_all_sentinels_are_dead_or_hu
 
         sentinels[0].restart().await.unwrap();
         sentinels[1].restart().await.unwrap();
-        eventually(60 * SECOND, async || has_logged("names a primary again")).await;
+        eventually(async || has_logged("names a primary again")).await;
         guard.release().await.unwrap();
     }
 }
@@ -251,7 +253,7 @@ async fn preflight_names_each_condition_of_the_promise_that_is_not_met() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
     let has_met = async || sentinels[0].count("SENTINELS").await == 2;
-    eventually(60 * SECOND, has_met).await;
+    eventually(has_met).await;
     let of_two = warnings(&guarded(&url_of(&sentinels[..2]), 10 * SECOND)).await;
     assert!(of_two.contains("has two Sentinels"), "{of_two}");
     assert!(of_two.contains("only 2 of the 3 Sentinels"), "{of_two}");
@@ -262,7 +264,7 @@ async fn preflight_names_each_condition_of_the_promise_that_is_not_met() {
     let other = RedisServer::start().await.unwrap();
     point(&sentinels[0], other.addr()).await;
     let is_named = async || warnings(&unguarded).await.contains("names another primary");
-    eventually(60 * SECOND, is_named).await;
+    eventually(is_named).await;
 }
 
 #[tokio::test]

@@ -1,14 +1,14 @@
 //! Failovers by real Sentinels. The old primary keeps taking writes for several seconds.
 
 use redlock::{Guard, Redlock};
-use testkit::{RedisServer, Reply, SentinelGroup, eventually};
+use testkit::{RedisServer, Reply, SentinelGroup, eventually, eventually_within};
 
 use crate::support::sentinels::{guarded, is_quarantined, point, url_of};
 use crate::support::{SECOND, command, renewed, unguarded};
 
 /// Waits until a lock of `redlock` lands on `server`.
 async fn until_it_locks_on(redlock: &Redlock, server: &RedisServer) {
-    eventually(90 * SECOND, async || {
+    eventually_within(90 * SECOND, async || {
         let guard = redlock.try_lock("probe").await;
         guard.is_ok() && server.keys("probe").await == ["probe"]
     })
@@ -17,7 +17,7 @@ async fn until_it_locks_on(redlock: &Redlock, server: &RedisServer) {
 
 /// Checks that new processes do not get `job` from the holder, until the node votes and shows that holder.
 async fn no_second_holder(url: &str, holder: &Guard) {
-    eventually(90 * SECOND, async || {
+    eventually_within(90 * SECOND, async || {
         let error = guarded(url, 10 * SECOND).try_lock("job").await.unwrap_err();
         assert!(holder.is_valid());
         error.is_contended()
@@ -49,7 +49,7 @@ async fn a_user_who_may_only_ask_for_the_address_locks_and_follows_a_failover() 
             .await
             .is_err_and(|it| is_quarantined(&it))
     };
-    eventually(60 * SECOND, has_moved).await;
+    eventually(has_moved).await;
     drop(redlock.lock("after").await.unwrap());
     assert_eq!(group.servers[new].keys("*{after}").await.len(), 1);
 }
@@ -97,19 +97,16 @@ async fn a_failover_with_a_replica_that_syncs_slowly_gives_no_second_holder() {
         let has_it = |replica: &Reply| matches!(replica, Reply::List(fields) if fields.chunks(2).any(|it| it == priority));
         replicas.iter().any(has_it)
     };
-    eventually(60 * SECOND, knows_priority).await;
+    eventually(knows_priority).await;
     let holder = guarded(&group.url(), 10 * SECOND);
     let guard = holder.lock("job").await.unwrap();
-    eventually(60 * SECOND, async || {
-        group.servers[1].keys("job").await == ["job"]
-    })
-    .await;
+    eventually(async || group.servers[1].keys("job").await == ["job"]).await;
 
     assert_eq!(group.fail_over().await, 1);
     let of_the_leader = guarded(&group.sentinels[0].service_url(), 10 * SECOND);
     let error = of_the_leader.try_lock("other").await.unwrap_err();
     assert!(is_quarantined(&error), "{error}");
-    eventually(60 * SECOND, async || group.named_by(1).await == Some(1)).await;
+    eventually(async || group.named_by(1).await == Some(1)).await;
     no_second_holder(&group.url(), &guard).await;
     for redlock in [&holder, &of_the_leader] {
         until_it_locks_on(redlock, &group.servers[1]).await;

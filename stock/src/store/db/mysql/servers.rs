@@ -84,10 +84,7 @@ async fn connections_that_all_broke_while_idle_are_replaced() {
         let pool = writers(&url, access);
         let idle_check = Instant::now() + pool.options().get_idle_timeout().unwrap();
         drop(tokio::try_join!(pool.acquire(), pool.acquire()).unwrap());
-        eventually(Duration::from_secs(10), async || {
-            pool.num_idle() == pool.size() as usize
-        })
-        .await;
+        eventually(async || pool.num_idle() == pool.size() as usize).await;
         proxy.reset_connections();
         sleep(TRUSTED).await;
         let replacement = if is_in_use {

@@ -1,7 +1,7 @@
 //! A primary and its replica, whose settings make both start read-only.
 
 use testkit::documents::Document;
-use testkit::{SqlServer, eventually};
+use testkit::{SqlServer, eventually_within};
 
 use crate::support::cluster::{self, Cluster, ELECTION, Kind, finds, recipe, run};
 
@@ -50,7 +50,7 @@ impl Pair {
             .url(false)
             .replace(&format!("{},", pair.servers[0].addr()), "");
         let can_log_in = async || crate::support::backends::open(&url).await.is_ok();
-        eventually(ELECTION, can_log_in).await;
+        eventually_within(ELECTION, can_log_in).await;
         pair
     }
 
@@ -161,7 +161,7 @@ impl Member<'_> {
     }
 
     pub(super) async fn until_order(&self, id: &str) {
-        eventually(ELECTION, async || self.has_order(id).await).await;
+        eventually_within(ELECTION, async || self.has_order(id).await).await;
     }
 }
 

@@ -4,10 +4,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testkit::{Proxy, RedisServer, SqlServer, eventually};
+use testkit::{PATIENCE, Proxy, RedisServer, SqlServer, eventually};
 use tokio::net::TcpStream;
 
-use super::{SILENT, SOON, is_done_and_undone, is_hurt, says};
+use super::{SILENT, is_done_and_undone, is_hurt, says};
 use crate::child::Child;
 use crate::faults::Fault;
 use crate::faults::client::{How as MemberHow, Member, MemberFault};
@@ -81,14 +81,14 @@ async fn ways_are_black_holes_in_each_direction_slow_and_reset() {
         ("reset", Trouble::Reset, false, false),
     ] {
         let mut connection = TcpStream::connect(link.proxy.addr()).await.unwrap();
-        assert!(says(&mut connection, "before", SOON).await);
+        assert!(says(&mut connection, "before", PATIENCE).await);
         let fault = LinkFault {
             links: vec![link.clone()],
             trouble,
         };
         assert_eq!(fault.available(), Ok(()));
         fault.inject().await.unwrap();
-        let patience = if answered { SOON } else { SILENT };
+        let patience = if answered { PATIENCE } else { SILENT };
         assert_eq!(
             says(&mut connection, key, patience).await,
             answered,
@@ -97,13 +97,13 @@ async fn ways_are_black_holes_in_each_direction_slow_and_reset() {
         );
         let has_arrived = async || !server.keys(key).await.is_empty();
         if arrives {
-            eventually(SOON, has_arrived).await;
+            eventually(has_arrived).await;
         }
         assert_eq!(has_arrived().await, arrives, "{}", fault.name());
         fault.undo().await.unwrap();
         let mut connection = TcpStream::connect(link.proxy.addr()).await.unwrap();
         assert!(
-            says(&mut connection, "after", SOON).await,
+            says(&mut connection, "after", PATIENCE).await,
             "{} is not undone",
             fault.name()
         );
@@ -146,10 +146,10 @@ async fn members_are_paused_stop_themselves_and_die() {
         };
         assert_eq!(fault.available(), Ok(()));
         fault.inject().await.unwrap();
-        eventually(SOON, stands_still).await;
+        eventually(stands_still).await;
         assert!(fault.bites().await);
         fault.undo().await.unwrap();
-        eventually(SOON, async || !stands_still().await).await;
+        eventually(async || !stands_still().await).await;
     }
     let never = MemberFault {
         member: member.clone(),

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use testkit::{Proxy, RedisServer};
+use testkit::{PATIENCE, Proxy, RedisServer};
 use tokio::net::TcpStream;
 
-use super::{SOON, says};
+use super::says;
 use crate::faults::Fault;
 use crate::faults::link::{Link, LinkFault, Trouble};
 
@@ -18,7 +18,7 @@ async fn a_slow_way_delays_the_request_and_its_answer() {
         proxy: Proxy::start(server.addr()).await,
     });
     let mut connection = TcpStream::connect(link.proxy.addr()).await.unwrap();
-    assert!(says(&mut connection, "before", SOON).await);
+    assert!(says(&mut connection, "before", PATIENCE).await);
     let delay = Duration::from_millis(60);
     let fault = LinkFault {
         links: vec![link],
@@ -26,6 +26,6 @@ async fn a_slow_way_delays_the_request_and_its_answer() {
     };
     fault.inject().await.unwrap();
     let since = Instant::now();
-    assert!(says(&mut connection, "slow", SOON).await);
+    assert!(says(&mut connection, "slow", PATIENCE).await);
     assert!(since.elapsed() >= 2 * delay, "{:?}", since.elapsed());
 }

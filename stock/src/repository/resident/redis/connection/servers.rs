@@ -2,14 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-use std::time::Duration;
-
 use redis::{ErrorKind, IntoConnectionInfo as _, RedisError};
 use testkit::{RedisServer, eventually};
 
 use super::Connector;
-
-const SOON: Duration = Duration::from_secs(5);
 
 /// Once a command has got its response on a new connection, nothing can arrive on the old one any more.
 #[tokio::test]
@@ -40,7 +36,7 @@ async fn an_ended_connection_is_not_used() {
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
     let old = connector.get().await.unwrap();
     redis.kill().await.unwrap();
-    eventually(SOON, async || old.link.end.is_cancelled()).await;
+    eventually(async || old.link.end.is_cancelled()).await;
     assert!(connector.get().await.unwrap_err().is_connection_refusal());
 }
 
@@ -66,7 +62,7 @@ async fn a_server_that_has_become_a_replica_is_left() {
             .contains("it is a replica")
     );
     redis.command(&["REPLICAOF", "NO", "ONE"]).await.unwrap();
-    eventually(SOON, async || connector.get().await.is_ok()).await;
+    eventually(async || connector.get().await.is_ok()).await;
 }
 
 fn lost() -> RedisError {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use testkit::{PATIENCE, RedisServer, eventually};
 use tokio::process::{Child, Command};
 
-use crate::support::SECOND;
+use crate::support::NODE_TIMEOUT;
 
 /// Runs the command with `--json`, checks its exit status, and parses its output.
 pub(crate) async fn json(servers: &[RedisServer], args: &[&str], status: i32) -> Value {
@@ -20,14 +20,22 @@ pub(crate) async fn json(servers: &[RedisServer], args: &[&str], status: i32) ->
 
 /// The command with `servers`. They have just started and hold no lock, so the restart guard is off.
 pub(crate) fn redlock(servers: &[RedisServer], args: &[&str]) -> Command {
-    // The node timeout is long, because tests share the processor.
-    let (verb, rest) = args.split_at(1);
-    let mut command = bare(&[verb, &["--node-timeout", "2s"], rest].concat());
+    let mut command = with_node_timeout(args);
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
     command
         .env("REDLOCK_NODES", urls.join(","))
         .env("REDLOCK_RESTART_GUARD", "off");
     command
+}
+
+/// The command with [`NODE_TIMEOUT`], unless `args` set a node timeout.
+pub(crate) fn with_node_timeout(args: &[&str]) -> Command {
+    if args.contains(&"--node-timeout") {
+        return bare(args);
+    }
+    let (verb, rest) = args.split_at(1);
+    let timeout = format!("{}s", NODE_TIMEOUT.as_secs());
+    bare(&[verb, &["--node-timeout", timeout.as_str()], rest].concat())
 }
 
 /// The command without any settings.
@@ -93,7 +101,7 @@ pub(crate) fn assert_status(output: &Output, status: i32) {
 pub(crate) fn manager(servers: &[RedisServer]) -> Redlock {
     let builder = Redlock::builder().nodes(servers.iter().map(RedisServer::url));
     builder
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap()

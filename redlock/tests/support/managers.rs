@@ -6,16 +6,20 @@ use redlock::{Builder, Cause, Guard, LockError, NodeFailure, Redlock, RestartGua
 use testkit::RedisServer;
 use tokio::task::JoinSet;
 
-use crate::support::{SECOND, millis};
+use crate::support::millis;
 
 /// A ttl far above [`testkit::PATIENCE`]. If a key with this ttl is gone, a release has deleted it.
 pub(crate) const LONG_TTL: Duration = Duration::from_secs(600);
+
+/// The node timeout of most tests. It outlasts a thread or a server that stalls for two seconds.
+/// A test that waits for the timeout sets a shorter one.
+pub(crate) const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A builder without nodes and restart guard. The node timeout is long, because tests
 /// share the processor.
 pub(crate) fn unguarded() -> redlock::Builder {
     Redlock::builder()
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off)
 }
 
@@ -70,7 +74,7 @@ pub(crate) fn count_lost(guards: &[Guard]) -> usize {
 pub(crate) fn over(servers: &[RedisServer]) -> Builder {
     Redlock::builder()
         .nodes(servers.iter().map(RedisServer::url))
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off)
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use redlock::{Cause, LockError, Redlock};
 use testkit::{RedisServer, Reply, Sentinel};
 
-use crate::support::SECOND;
+use crate::support::{NODE_TIMEOUT, SECOND};
 
 /// Starts three Sentinels that name `primary`. None of them begins a failover.
 pub(crate) async fn three_sentinels_of(primary: &RedisServer) -> [Sentinel; 3] {
@@ -37,7 +37,7 @@ pub(crate) fn url_at(addresses: impl IntoIterator<Item = SocketAddr>) -> String 
 /// A manager with the default restart guard, and leases of `ttl`. Its timeouts are long, because tests share the processor.
 pub(crate) fn guarded(url: &str, ttl: Duration) -> Redlock {
     let builder = Redlock::builder().nodes([url]).ttl(ttl).max_ttl(ttl);
-    let builder = builder.node_timeout(2 * SECOND).wait(60 * SECOND);
+    let builder = builder.node_timeout(NODE_TIMEOUT).wait(60 * SECOND);
     builder.build().unwrap()
 }
 

@@ -6,7 +6,7 @@ use testkit::RedisServer;
 use testkit::documents::Document;
 use tokio::process::Command;
 
-use crate::support::cli::{bare, output, stderr, stdout};
+use crate::support::cli::{output, stderr, stdout, with_node_timeout};
 use crate::support::command;
 
 /// What `preflight` and `run` do for a user or a server.
@@ -46,8 +46,7 @@ pub(crate) async fn against(url: &str, args: &[&str]) -> Output {
 
 /// The command with the nodes at `url`, and without the restart guard.
 pub(crate) fn with_url(url: &str, args: &[&str]) -> Command {
-    let (verb, rest) = args.split_at(1);
-    let mut command = bare(&[verb, &["--node-timeout", "2s"], rest].concat());
+    let mut command = with_node_timeout(args);
     command
         .env("REDLOCK_NODES", url)
         .env("REDLOCK_RESTART_GUARD", "off");

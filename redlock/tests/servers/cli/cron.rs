@@ -55,7 +55,14 @@ async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
     servers[2].pause().await.unwrap();
     let host = script(
         &servers,
-        &["--if-held", "skip", "--wait", "1900ms"],
+        &[
+            "--if-held",
+            "skip",
+            "--wait",
+            "1900ms",
+            "--node-timeout",
+            "2s",
+        ],
         "exit 3",
     )
     .spawn()

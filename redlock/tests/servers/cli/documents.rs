@@ -55,7 +55,7 @@ async fn servers_and_their_users_can_be_set_up_as_the_manual_says() {
         "--restart-guard",
         "off",
         "--node-timeout",
-        "2s",
+        "5s",
         "--",
         "true",
     ]);

@@ -10,7 +10,9 @@ async fn only_a_release_without_a_quorum_is_reported() {
         let servers = RedisServer::fleet(3).await.unwrap();
         let notes = Notes::new();
         let job = format!("echo up > {}; {}", notes.quoted("up"), notes.until_end());
-        let run = script(&servers, &[], &job).spawn().unwrap();
+        let run = script(&servers, &["--node-timeout", "2s"], &job)
+            .spawn()
+            .unwrap();
         notes.lines("up", 1).await;
         for server in &servers[..hung] {
             server.pause().await.unwrap();

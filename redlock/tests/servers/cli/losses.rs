@@ -13,7 +13,8 @@ async fn exits_with_76(fault: Option<Mode>) {
     let notes = Notes::new();
     let job = format!("echo >{}; {}", notes.quoted("started"), notes.until_end());
     // No renewal is due during the test, so only the release can tell.
-    let mut run = script(&servers, &["--ttl", "1h", "--max-ttl", "1h"], &job);
+    let options = ["--ttl", "1h", "--max-ttl", "1h", "--node-timeout", "2s"];
+    let mut run = script(&servers, &options, &job);
     let addresses = [servers[0].addr(), slower.addr(), faulty.addr()];
     let urls = addresses.map(|address| format!("redis://{address}"));
     let run = run.env("REDLOCK_NODES", urls.join(",")).spawn().unwrap();

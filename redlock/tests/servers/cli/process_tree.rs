@@ -22,9 +22,8 @@ async fn a_loss_reaches_everything_a_script_has_started() {
         notes.until_end().replace('\'', "\"")
     );
     let work = format!("setsid sh -c '{cut}' {pids} > /dev/null 2>&1 & {work}");
-    let child = script(&servers, &["--ttl", "3s", "--grace", "200ms"], &work)
-        .spawn()
-        .unwrap();
+    let options = ["--ttl", "3s", "--grace", "200ms", "--node-timeout", "2s"];
+    let child = script(&servers, &options, &work).spawn().unwrap();
     let pids = notes.lines("pids", 6).await;
     assert!(pids.iter().all(|pid| state(pid).is_some()), "{pids:?}");
     servers[0].pause().await.unwrap();

@@ -87,7 +87,11 @@ async fn release_needs_a_quorum() {
     let _held = manager(&servers).lock("job").await.unwrap();
     servers[0].pause().await.unwrap();
     servers[1].pause().await.unwrap();
-    let output = output(redlock(&servers, &["release", "--force", "job"])).await;
+    let release = ["release", "--force", "job", "--node-timeout", "2s"];
+    let output = output(redlock(&servers, &release)).await;
+    for server in &servers[..2] {
+        server.resume().await.unwrap();
+    }
     assert_status(&output, 69);
     assert!(stderr(&output).contains("timeout"), "{}", stderr(&output));
 }

@@ -216,7 +216,9 @@ async fn nodes_that_hang_lose_the_lock_and_end_the_command_with_76() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let notes = Notes::new();
     let work = format!("echo $$ > {}; exec sleep 300", notes.quoted("pid"));
-    let child = script(&servers, &["--ttl", "2s"], &work).spawn().unwrap();
+    let child = script(&servers, &["--ttl", "2s", "--node-timeout", "2s"], &work)
+        .spawn()
+        .unwrap();
     let pid = notes.lines("pid", 1).await.remove(0);
     assert!(state(&pid).is_some());
     for server in &servers[1..] {

@@ -5,6 +5,14 @@ use testkit::RedisServer;
 use crate::support::cli::{assert_status, bare, output};
 use crate::support::secrets::{ENDS, printed};
 
+const PREFLIGHT: [&str; 5] = [
+    "preflight",
+    "--restart-guard",
+    "off",
+    "--node-timeout",
+    "5s",
+];
+
 /// The answer of such a server is "unknown command 'HELLO', with args beginning with", followed by the password.
 #[tokio::test]
 async fn a_server_that_repeats_the_login_shows_no_password() {
@@ -23,10 +31,10 @@ async fn a_server_that_repeats_the_login_shows_no_password() {
         ENDS.join(&"long".repeat(50)),
         server.addr()
     );
-    let text = printed(&["preflight", "--restart-guard", "off"], Some(&url), &[69]).await;
+    let text = printed(&PREFLIGHT, Some(&url), &[69]).await;
     assert!(text.contains("not authorized"), "{text}");
     let right = output({
-        let mut command = bare(&["preflight", "--restart-guard", "off"]);
+        let mut command = bare(&PREFLIGHT);
         command.env("REDLOCK_NODES", format!("redis://:right@{}", server.addr()));
         command
     });
@@ -46,7 +54,7 @@ async fn a_server_without_auth_shows_no_password_behind_any_kind_of_url() {
         format!("redis+cluster://:{password}@{address}"),
         format!("redis+sentinel://{address}/locks?sentinel_password={password}"),
     ] {
-        let text = printed(&["preflight", "--restart-guard", "off"], Some(&url), &[69]).await;
+        let text = printed(&PREFLIGHT, Some(&url), &[69]).await;
         assert!(text.contains("not authorized"), "{text}");
     }
 }

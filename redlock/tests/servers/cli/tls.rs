@@ -99,7 +99,17 @@ async fn the_wrong_scheme_is_refused_with_the_other_one() {
         (tls.url.replace("rediss:", "redis:"), "write rediss://"),
         (plain.url().replace("redis:", "rediss:"), "write redis://"),
     ] {
-        let refused = against(&url, &["run", "job", "--wait", "0", "--", "true"]).await;
+        let run = [
+            "run",
+            "job",
+            "--wait",
+            "0",
+            "--node-timeout",
+            "2s",
+            "--",
+            "true",
+        ];
+        let refused = against(&url, &run).await;
         assert_status(&refused, 69);
         assert!(stderr(&refused).contains(advice), "{}", stderr(&refused));
     }

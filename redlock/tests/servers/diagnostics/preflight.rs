@@ -3,7 +3,7 @@
 use redlock::Redlock;
 use testkit::{PATIENCE, RedisCluster, RedisServer, eventually};
 
-use crate::support::{SECOND, command, connected, logs, over, unguarded, warm_up};
+use crate::support::{NODE_TIMEOUT, command, connected, logs, over, unguarded, warm_up};
 
 #[tokio::test]
 async fn preflight_tells_what_could_drop_locks() {
@@ -23,7 +23,7 @@ async fn preflight_tells_what_could_drop_locks() {
     let blind = format!("redis://blind:pw@{}", servers[1].addr());
     let redlock = Redlock::builder()
         .nodes([servers[0].url(), blind])
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .build()
         .unwrap();
     let preflight = redlock.preflight().await;

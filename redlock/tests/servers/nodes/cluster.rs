@@ -21,6 +21,12 @@ fn manager(cluster: &RedisCluster) -> Redlock {
     unguarded().nodes([cluster.url()]).build().unwrap()
 }
 
+/// A manager for tests that wait until it gives up a hung shard.
+fn impatient_manager(cluster: &RedisCluster) -> Redlock {
+    let builder = unguarded().nodes([cluster.url()]);
+    builder.node_timeout(2 * SECOND).build().unwrap()
+}
+
 async fn lease_on_each_shard(redlock: &Redlock) -> [Guard; 3] {
     let locking = NAMES.map(async |name| redlock.lock(name).await.unwrap());
     join_all(locking).await.try_into().unwrap()
@@ -182,7 +188,7 @@ async fn a_lease_moves_with_its_slot() {
 #[tokio::test]
 async fn a_slot_that_moves_while_a_shard_hangs_costs_no_lease_on_the_other_shards() {
     let cluster = RedisCluster::start().await.unwrap();
-    let redlock = manager(&cluster);
+    let redlock = impatient_manager(&cluster);
     let [hung, others @ ..] = lease_on_each_shard(&redlock).await;
     cluster.shards()[0].pause().await.unwrap();
     move_c_to_the_last_shard(&cluster).await;
@@ -195,7 +201,7 @@ async fn a_slot_that_moves_while_a_shard_hangs_costs_no_lease_on_the_other_shard
 async fn the_replica_of_a_hung_primary_takes_over() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
-    let redlock = manager(&cluster);
+    let redlock = impatient_manager(&cluster);
     let [_hung, others @ ..] = lease_on_each_shard(&redlock).await;
     cluster.shards()[0].pause().await.unwrap();
     command(&replica, &["CLUSTER", "FAILOVER", "TAKEOVER"]).await;

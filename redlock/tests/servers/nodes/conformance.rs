@@ -5,7 +5,7 @@ use redlock::node::{Peers, Request, Responder};
 use redlock::{Cause, LockError, Node, RedisNode, Redlock};
 use testkit::{RedisServer, Reply};
 
-use crate::support::{SECOND, command, keeps_the_rules};
+use crate::support::{NODE_TIMEOUT, command, keeps_the_rules};
 
 #[tokio::test]
 async fn redis_node() {
@@ -55,7 +55,7 @@ async fn a_wrapper_around_a_node_keeps_the_restart_guard() {
     let server = RedisServer::start().await.unwrap();
     let redlock = Redlock::builder()
         .node(Wrapper(RedisNode::open(&server.url()).unwrap()))
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .build()
         .unwrap();
     let error = redlock.try_lock("job").await.unwrap_err();

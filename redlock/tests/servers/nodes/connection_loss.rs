@@ -6,7 +6,8 @@ use redlock::{Cause, LockError, Redlock, RestartGuard};
 use testkit::{PATIENCE, Proxy, RedisServer};
 
 use crate::support::{
-    LONG_TTL, SECOND, command, commands_run, connected, impatient, is_redis_6, logs, millis, status,
+    LONG_TTL, NODE_TIMEOUT, SECOND, command, commands_run, connected, impatient, is_redis_6, logs,
+    millis, status,
 };
 
 /// The kernel's code for a connection with a keep-alive timer.
@@ -86,7 +87,7 @@ async fn connections_that_are_closed_when_idle_cost_no_lock_and_no_warning() {
         .collect();
     let builder = Redlock::builder()
         .nodes(&urls)
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off);
     let redlock = builder.ttl(LONG_TTL).max_ttl(LONG_TTL).build().unwrap();
     crate::support::warm_up(&redlock).await;

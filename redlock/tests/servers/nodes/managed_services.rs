@@ -8,7 +8,7 @@ use tracing::Level;
 
 use crate::support::managed::{rewriting, sharded_database};
 use crate::support::{
-    LONG_TTL, SECOND, command, lock_keys, logs, over, status, unguarded, warm_up,
+    LONG_TTL, NODE_TIMEOUT, SECOND, command, lock_keys, logs, over, status, unguarded, warm_up,
 };
 
 /// Three clusters of one shard each, as managed services offer them.
@@ -138,7 +138,7 @@ async fn restarts_of_a_service_without_a_run_id_are_noticed() {
         .nodes([&url])
         .ttl(SECOND)
         .max_ttl(SECOND)
-        .node_timeout(2 * SECOND);
+        .node_timeout(NODE_TIMEOUT);
     let redlock = builder.build().unwrap();
     assert!(
         redlock.ready(10 * SECOND).await,

@@ -6,7 +6,7 @@ use redlock::{Redlock, RestartGuard};
 use testkit::{RedisServer, Restart};
 use tracing::Level;
 
-use crate::support::{SECOND, command, logs, millis, over, warm_up};
+use crate::support::{NODE_TIMEOUT, SECOND, command, logs, millis, over, warm_up};
 
 /// A client with a `max_ttl` of one second.
 fn short(servers: &[RedisServer]) -> Redlock {
@@ -96,7 +96,7 @@ async fn a_user_who_may_not_use_the_key_of_the_longest_lease_can_lock() {
     .await;
     let builder = Redlock::builder().nodes([format!("redis://locks:pw@{}", server.addr())]);
     let redlock = builder
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap();

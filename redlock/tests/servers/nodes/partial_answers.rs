@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use redlock::{Redlock, RestartGuard};
 use testkit::{Delivery, Direction, Proxy, RedisServer, eventually};
 
-use crate::support::{SECOND, command, millis};
+use crate::support::{NODE_TIMEOUT, SECOND, command, millis};
 
 fn url(proxy: &Proxy) -> String {
     format!("redis://{}", proxy.addr())
@@ -79,7 +79,7 @@ async fn a_lock_waits_on_after_an_answer_was_cut_off_behind_the_login() {
         command(&server, &["SET", "order:42", "theirs", "EX", "600"]).await;
         let builder = Redlock::builder()
             .nodes([url(&proxy)])
-            .node_timeout(2 * SECOND);
+            .node_timeout(NODE_TIMEOUT);
         let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
         let freeing = async {
             eventually(|| async { has_cut.load(Ordering::SeqCst) }).await;

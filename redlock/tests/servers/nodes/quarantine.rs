@@ -5,7 +5,7 @@ use std::time::Duration;
 use redlock::{Cause, LockError, Redlock, RestartGuard, TtlProblem};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{SECOND, command, connected, millis, over};
+use crate::support::{NODE_TIMEOUT, SECOND, command, connected, millis, over};
 
 /// A manager with the restart guard, after the quarantine of all nodes.
 async fn guarded(servers: &[RedisServer], ttl: Duration) -> Redlock {
@@ -157,7 +157,7 @@ async fn a_server_under_two_names_is_an_error_with_both() {
     let redlock = Redlock::builder()
         .nodes(servers.iter().map(RedisServer::url).chain([alias.clone()]))
         .restart_guard(RestartGuard::Off)
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .build()
         .unwrap();
     // The manager recognises two names of one server when both are connected.

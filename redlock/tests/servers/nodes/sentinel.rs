@@ -123,7 +123,11 @@ async fn a_timeout_says_whether_the_primary_or_the_sentinels_hang() {
     let primary = RedisServer::start().await.unwrap();
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let error = async || {
-        let redlock = unguarded().nodes([sentinel.service_url()]).build().unwrap();
+        let redlock = unguarded()
+            .node_timeout(2 * SECOND)
+            .nodes([sentinel.service_url()])
+            .build()
+            .unwrap();
         redlock.try_lock("job").await.unwrap_err().to_string()
     };
     primary.pause().await.unwrap();

@@ -3,11 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use redlock::{Cause, RedisNode, Redlock};
-use testkit::{Mode, Proxy, RedisServer};
+use redlock::{Builder, Cause, RedisNode, Redlock};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 
 use crate::support::tls::TlsServer;
 use crate::support::{SECOND, millis, unguarded};
+
+/// A builder with the node timeout that [`is_slow`] waits for.
+fn within_two_seconds() -> Builder {
+    unguarded().node_timeout(2 * SECOND)
+}
 
 /// Checks that a lock fails for the step with these `words`.
 async fn is_slow(redlock: &Redlock, words: &str) {
@@ -33,7 +38,10 @@ fn found_slowly(server: &RedisServer) -> RedisNode {
 #[tokio::test]
 async fn a_slow_function_that_finds_the_server() {
     let server = RedisServer::start().await.unwrap();
-    let redlock = unguarded().node(found_slowly(&server)).build().unwrap();
+    let redlock = within_two_seconds()
+        .node(found_slowly(&server))
+        .build()
+        .unwrap();
     is_slow(&redlock, "the function that finds the server").await;
     comes_up(&redlock).await;
 }
@@ -42,7 +50,7 @@ async fn a_slow_function_that_finds_the_server() {
 async fn a_long_node_timeout_covers_the_first_connection() {
     let server = RedisServer::start().await.unwrap();
     let builder = unguarded().node(found_slowly(&server));
-    let redlock = builder.node_timeout(8 * SECOND).build().unwrap();
+    let redlock = builder.node_timeout(PATIENCE).build().unwrap();
     drop(redlock.try_lock("job").await.unwrap());
 }
 
@@ -52,7 +60,7 @@ async fn a_slow_login() {
     let proxy = Proxy::start(server.addr()).await;
     proxy.set(Mode::Delay(millis(1_100)));
     let url = format!("redis://{}", proxy.addr());
-    let redlock = unguarded().nodes([url]).build().unwrap();
+    let redlock = within_two_seconds().nodes([url]).build().unwrap();
     is_slow(&redlock, "the login").await;
     comes_up(&redlock).await;
 }
@@ -64,7 +72,7 @@ async fn a_slow_tls_handshake() {
     let proxy = Proxy::start(address).await;
     proxy.set(Mode::Delay(millis(1_100)));
     let url = format!("rediss://{}#insecure", proxy.addr());
-    let redlock = unguarded().nodes([url]).build().unwrap();
+    let redlock = within_two_seconds().nodes([url]).build().unwrap();
     is_slow(&redlock, "the TLS handshake").await;
     comes_up(&redlock).await;
 }
@@ -74,7 +82,7 @@ async fn slow_first_commands() {
     let server = RedisServer::start().await.unwrap();
     // Scripts wait, and the login does not.
     crate::support::command(&server, &["CLIENT", "PAUSE", "600000", "WRITE"]).await;
-    let redlock = unguarded().nodes([server.url()]).build().unwrap();
+    let redlock = within_two_seconds().nodes([server.url()]).build().unwrap();
     is_slow(&redlock, "the first commands").await;
     crate::support::command(&server, &["CLIENT", "UNPAUSE"]).await;
     comes_up(&redlock).await;
@@ -100,7 +108,7 @@ async fn a_function_that_hangs_does_not_pile_up_threads_and_is_called_again() {
             redis::Client::open(url)
         }
     });
-    let redlock = unguarded().node(node).build().unwrap();
+    let redlock = within_two_seconds().node(node).build().unwrap();
     drop(redlock.try_lock("job").await.unwrap_err());
     assert_eq!(redlock.node_status()[0].1, Some(Cause::Timeout));
     comes_up(&redlock).await;

@@ -4,7 +4,7 @@ use redlock::{Redlock, RestartGuard};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{LONG_TTL, SECOND, connected, lock_keys, millis};
+use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, connected, lock_keys, millis};
 
 /// The dead node may still have the key after a restart, so the other nodes must not have it.
 #[tokio::test]
@@ -34,7 +34,7 @@ fn closing_outlives_the_runtime_of_a_connection() {
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL);
     let redlock = redlock
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap();
@@ -66,7 +66,7 @@ async fn closing_waits_for_what_is_owed_until_it_has_arrived() {
         .nodes([url])
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
-        .node_timeout(2 * SECOND);
+        .node_timeout(NODE_TIMEOUT);
     let redlock = redlock.restart_guard(RestartGuard::Off).build().unwrap();
     let mut guards = Vec::new();
     for key in 0..3_000 {

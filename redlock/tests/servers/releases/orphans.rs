@@ -135,6 +135,7 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
 async fn a_release_that_is_owed_is_under_way() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers)
+        .node_timeout(2 * SECOND)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()

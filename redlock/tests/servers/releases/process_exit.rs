@@ -9,7 +9,7 @@ use redlock::{Guard, Redlock};
 use testkit::{PATIENCE, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{LONG_TTL, SECOND, lock_keys, own_process};
+use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, lock_keys, own_process};
 
 const PROGRAMS: usize = 50;
 
@@ -72,7 +72,7 @@ async fn lock() -> (Redlock, Guard) {
     let redlock = builder
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
-        .node_timeout(2 * SECOND)
+        .node_timeout(NODE_TIMEOUT)
         .build()
         .unwrap();
     let guard = redlock

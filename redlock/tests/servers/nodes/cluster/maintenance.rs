@@ -78,11 +78,21 @@ async fn a_frozen_host_fails_only_the_names_of_which_it_is_the_primary() {
         assert_status(&against(&url, &run(name)).await, 0);
         assert_status(&against(&url, &["inspect", name]).await, 0);
     }
-    let failed = against(&url, &run(NAMES[0])).await;
+    let brief = [
+        "run",
+        NAMES[0],
+        "--wait",
+        "0",
+        "--node-timeout",
+        "2s",
+        "--",
+        "true",
+    ];
+    let failed = against(&url, &brief).await;
     assert_status(&failed, 69);
     let primary = format!("primary {}", frozen.url());
     assert!(stderr(&failed).contains(&primary), "{failed:?}");
-    let preflight = against(&url, &["preflight"]).await;
+    let preflight = against(&url, &["preflight", "--node-timeout", "2s"]).await;
     assert_status(&preflight, 0);
     assert!(stdout(&preflight).contains(&primary), "{preflight:?}");
 }
@@ -119,8 +129,17 @@ async fn run_and_preflight_name_an_announced_address_that_cannot_be_reached() {
         command(&server, &["CLUSTER", "ADDSLOTS", "0"]).await;
         let url = format!("redis+cluster://{}", server.addr());
         for args in [
-            &["preflight"][..],
-            &["run", "job", "--wait", "0", "--", "true"],
+            &["preflight", "--node-timeout", "2s"][..],
+            &[
+                "run",
+                "job",
+                "--wait",
+                "0",
+                "--node-timeout",
+                "2s",
+                "--",
+                "true",
+            ],
         ] {
             let output = against(&url, args).await;
             assert_status(&output, 69);

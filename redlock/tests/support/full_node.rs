@@ -1,11 +1,9 @@
 //! What a server at `maxmemory` must still do for held leases.
 
-use std::time::Instant;
-
 use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
-use crate::support::{SECOND, command, connected, lock_keys};
+use crate::support::{SECOND, command, connected, lock_keys, renewed};
 
 /// Lets `server` reject writes for lack of memory.
 pub(crate) async fn fill(server: &RedisServer) {
@@ -15,19 +13,21 @@ pub(crate) async fn fill(server: &RedisServer) {
 /// Fills `server` while a writer and two readers hold leases on it. Checks that they are renewed
 /// and released, and that new locks are refused.
 pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
-    let (servers, ttl) = (std::slice::from_ref(server), 2 * SECOND);
+    let servers = std::slice::from_ref(server);
     let (one, other) = (connected(servers).await, connected(servers).await);
-    let writer = one.lock("order").ttl(ttl).await.unwrap();
-    let leaving = one.lock_shared("catalog").ttl(ttl).await.unwrap();
-    let staying = other.lock_shared("catalog").ttl(ttl).await.unwrap();
+    let writer = one.lock("order").await.unwrap();
+    let leaving = one.lock_shared("catalog").await.unwrap();
+    let staying = other.lock_shared("catalog").await.unwrap();
     fill(server).await;
 
-    staying.extend(ttl).await.unwrap();
+    staying.extend(10 * SECOND).await.unwrap();
     leaving.release().await.unwrap();
     let readers = command(server, &["GET", "catalog"]).await;
     assert_eq!(readers.text().unwrap().lines().count(), 3, "{readers:?}");
-    let start = Instant::now();
-    testkit::eventually(async || start.elapsed() > ttl).await;
+    for guard in [&writer, &staying] {
+        guard.renew_fast();
+        renewed(guard).await;
+    }
     assert!(writer.is_valid() && staying.is_valid());
 
     writer.release().await.unwrap();

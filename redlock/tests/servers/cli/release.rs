@@ -101,7 +101,7 @@ async fn a_command_whose_lock_is_taken_away_is_ended_at_its_next_renewal() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let notes = Notes::new();
     let work = format!("echo up > {}; exec sleep 300", notes.quoted("up"));
-    let child = script(&servers, &["--ttl", "3s"], &work).spawn().unwrap();
+    let child = script(&servers, &[], &work).spawn().unwrap();
     notes.lines("up", 1).await;
     assert_status(
         &output(redlock(&servers, &["release", "--force", "job"])).await,

@@ -38,9 +38,8 @@ async fn the_lock_is_held_and_renewed_while_the_command_runs() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let notes = Notes::new();
     let work = format!("echo up > {}; {}", notes.quoted("up"), notes.until_end());
-    let child = script(&servers, &["--ttl", "6s", "--owner", "nightly"], &work)
-        .spawn()
-        .unwrap();
+    let options = ["--ttl", "6s", "--grace", "1s", "--owner", "nightly"];
+    let child = script(&servers, &options, &work).spawn().unwrap();
     notes.lines("up", 1).await;
     let holder = || async {
         let inspection = manager(&servers).inspect("job").await;

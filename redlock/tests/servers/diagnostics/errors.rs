@@ -56,7 +56,7 @@ async fn the_holder_is_unknown_while_no_client_has_a_quorum() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     for (server, value) in servers.iter().zip(["x", "y", "z"]) {
-        command(server, &["SET", "order:42", value, "PX", "5000"]).await;
+        command(server, &["SET", "order:42", value, "PX", "600000"]).await;
     }
     let error = redlock.try_lock("order:42").await.unwrap_err();
     assert!(
@@ -68,7 +68,7 @@ async fn the_holder_is_unknown_while_no_client_has_a_quorum() {
         "{error}"
     );
     assert_eq!(redlock.inspect("order:42").await.holder(), None);
-    command(&servers[1], &["SET", "order:42", "x", "PX", "5000"]).await;
+    command(&servers[1], &["SET", "order:42", "x", "PX", "600000"]).await;
     assert_eq!(
         redlock.inspect("order:42").await.holder().as_deref(),
         Some("x"),

@@ -1,9 +1,13 @@
 //! `preflight` names what could lose locks, and changes no lock.
 
+use std::time::Instant;
+
 use redlock::Redlock;
 use testkit::{PATIENCE, RedisCluster, RedisServer, eventually};
 
-use crate::support::{NODE_TIMEOUT, command, connected, logs, over, unguarded, warm_up};
+use crate::support::{
+    NODE_TIMEOUT, SECOND, command, connected, logs, millis, over, unguarded, warm_up,
+};
 
 #[tokio::test]
 async fn preflight_tells_what_could_drop_locks() {
@@ -26,6 +30,7 @@ async fn preflight_tells_what_could_drop_locks() {
         .node_timeout(NODE_TIMEOUT)
         .build()
         .unwrap();
+    let asked = Instant::now();
     let preflight = redlock.preflight().await;
     let warnings = preflight.warnings.join("\n");
     assert!(warnings.contains("allkeys-lru"), "{warnings}");
@@ -33,7 +38,9 @@ async fn preflight_tells_what_could_drop_locks() {
     assert!(warnings.contains("use an odd number"), "{warnings}");
     let info = preflight.nodes[0].info.as_ref().unwrap().as_ref().unwrap();
     assert_eq!(info.run_id.as_ref().unwrap().len(), 40, "{info:?}");
-    assert!(info.clock_ahead_ms.unwrap().abs() < 1_000, "{info:?}");
+    // The time of the response is the error of the measurement.
+    let difference = millis(info.clock_ahead_ms.unwrap().unsigned_abs());
+    assert!(difference < SECOND.max(asked.elapsed()), "{info:?}");
     assert_eq!(
         preflight.nodes[1].ineligible, None,
         "without INFO there is no quarantine"

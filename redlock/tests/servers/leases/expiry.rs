@@ -20,14 +20,14 @@ async fn an_expired_guard_is_harmless() {
     assert_eq!(expired.lost().await, LossReason::Deadline);
     assert!(!expired.is_valid());
     assert_eq!(expired.validity(), Duration::ZERO);
-    let extended = expired.extend(SECOND).await;
+    let extended = expired.extend(LONG_TTL).await;
     assert!(
         matches!(extended, Err(ExtendError::Lost(LossReason::Deadline))),
         "{extended:?}"
     );
 
-    let next = other.lock("order:42").wait(2 * SECOND).await.unwrap();
-    assert!(expired.extend(SECOND).await.is_err());
+    let next = other.lock("order:42").wait(PATIENCE).await.unwrap();
+    assert!(expired.extend(LONG_TTL).await.is_err());
     assert_eq!(
         expired.release().await,
         Err(ReleaseError::Expired(LossReason::Deadline))
@@ -44,7 +44,7 @@ async fn an_expired_guard_is_harmless() {
 #[tokio::test]
 async fn a_release_after_the_nodes_have_lost_the_lease_is_an_error() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
     testkit::eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
     for server in &servers {

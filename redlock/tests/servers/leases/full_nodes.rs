@@ -6,7 +6,7 @@ use redlock::node::suite::ask;
 use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::full_node::serves_held_leases_when_full;
-use crate::support::{SECOND, command, commands_run, connected, is_redis_6, lock_keys, long_lived};
+use crate::support::{LONG_TTL, SECOND, command, commands_run, is_redis_6, lock_keys, long_lived};
 
 #[tokio::test]
 async fn readers_and_writers_keep_and_release_their_leases_on_a_full_node() {
@@ -16,14 +16,14 @@ async fn readers_and_writers_keep_and_release_their_leases_on_a_full_node() {
 #[tokio::test]
 async fn a_full_node_gets_back_the_leases_that_it_has_lost() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     let writer = redlock.lock("order").renew(false).await.unwrap();
     let reader = redlock.lock_shared("catalog").renew(false).await.unwrap();
     testkit::eventually(async || lock_keys(&servers).await.len() == 6).await;
     command(&servers[0], &["CONFIG", "SET", "maxmemory", "1"]).await;
     command(&servers[0], &["FLUSHALL"]).await;
     for (guard, key) in [(writer, "order"), (reader, "catalog")] {
-        guard.extend(10 * SECOND).await.unwrap();
+        guard.extend(LONG_TTL).await.unwrap();
         testkit::eventually(async || servers[0].keys(key).await == [key]).await;
     }
 }

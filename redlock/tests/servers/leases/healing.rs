@@ -11,7 +11,8 @@ use crate::support::{
 async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let (redlock, contender) = (long_lived(&servers).await, long_lived(&servers).await);
-    let guard = redlock.lock("job").ttl(3 * SECOND).await.unwrap();
+    let guard = redlock.lock("job").ttl(10 * SECOND).await.unwrap();
+    guard.renew_fast();
     testkit::eventually(|| async { lock_keys(&servers).await.len() == 5 }).await;
     let ours = command(&servers[0], &["GET", "job"])
         .await
@@ -19,9 +20,10 @@ async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
         .unwrap()
         .as_bytes()
         .to_vec();
+    let rival = contender.clone();
     let contended = tokio::spawn(async move {
         for _ in 0.. {
-            match contender.try_lock("job").ttl(3 * SECOND).await {
+            match rival.try_lock("job").ttl(3 * SECOND).await {
                 Ok(_) => return "another client got the lock",
                 Err(LockError::Contended { .. } | LockError::Unavailable { .. }) => {}
                 Err(_) => return "neither contended nor unavailable",
@@ -54,6 +56,8 @@ async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
     assert!(held >= 4, "{inspection}");
     assert!(!contended.is_finished(), "{}", contended.await.unwrap());
     contended.abort();
+    let _ = contended.await;
+    assert!(contender.close(PATIENCE).await);
     // From here on, only the release can remove the keys.
     guard.extend(LONG_TTL).await.unwrap();
     guard.release().await.unwrap();
@@ -89,7 +93,8 @@ async fn several_keys_are_healed_together_or_not_at_all() {
 async fn a_heal_records_the_token() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
-    let guard = redlock.lock("job").ttl(2 * SECOND).await.unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    guard.renew_fast();
     servers[0].restart(Restart::Empty).await.unwrap();
     testkit::eventually(|| async { servers[0].keys("job").await.len() == 1 }).await;
     let counter = command(&servers[0], &["GET", "redlock:fence:{job}"]).await;

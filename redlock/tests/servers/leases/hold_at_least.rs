@@ -76,7 +76,7 @@ async fn a_week_prolongs_the_keys_and_neither_the_lease_nor_the_restart_guard() 
             nodes >= 2
         };
         assert!(is_kept().await, "before the work begins");
-        guard.extend(SECOND).await.unwrap();
+        guard.extend(9 * SECOND).await.unwrap();
         assert!(guard.validity() < 10 * SECOND, "{guard:?}");
         guard.release().await.unwrap();
         assert!(is_kept().await, "after the release");

@@ -3,27 +3,27 @@
 use redlock::{ExtendError, LossReason};
 use testkit::{PATIENCE, RedisServer, Restart};
 
-use crate::support::{SECOND, command, connected};
+use crate::support::{LONG_TTL, SECOND, command, connected, long_lived};
 
 /// If half of the nodes lose the key, renewal continues. If one more loses it, no quorum holds it, and the lease is
 /// lost at once.
 #[tokio::test]
 async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = connected(&servers).await;
-    let guard = redlock.lock("job").ttl(6 * SECOND).await.unwrap();
+    let redlock = long_lived(&servers).await;
+    let guard = redlock.lock("job").await.unwrap();
     for server in &servers[..2] {
         testkit::eventually(|| async { !server.keys("job").await.is_empty() }).await;
         command(server, &["DEL", "job"]).await;
     }
     guard
-        .extend(6 * SECOND)
+        .extend(LONG_TTL)
         .await
         .expect("three of five still hold it");
     for server in &servers[..3] {
         command(server, &["SET", "job", "another"]).await;
     }
-    let extended = guard.extend(6 * SECOND).await;
+    let extended = guard.extend(LONG_TTL).await;
     assert!(
         matches!(extended, Err(ExtendError::Lost(LossReason::Quorum))),
         "{extended:?}"
@@ -48,19 +48,14 @@ async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
 #[tokio::test]
 async fn an_extension_needs_a_quorum_of_all_nodes() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     for server in &servers[..2] {
         server.kill().await.unwrap();
     }
-    let guard = redlock
-        .lock("job")
-        .ttl(5 * SECOND)
-        .renew(false)
-        .await
-        .unwrap();
+    let guard = redlock.lock("job").renew(false).await.unwrap();
     testkit::eventually(|| async { !servers[4].keys("job").await.is_empty() }).await;
     servers[4].kill().await.unwrap();
-    let extended = guard.extend(5 * SECOND).await;
+    let extended = guard.extend(LONG_TTL).await;
     assert!(
         matches!(extended, Err(ExtendError::Unavailable { .. })),
         "{extended:?}"

@@ -8,7 +8,7 @@ use redlock::{Guard, LockState, LossReason, ReleaseError};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, command, lock_keys, millis, over, unguarded};
+use crate::support::{SECOND, command, lock_keys, millis, over, renewed, unguarded};
 
 /// Servers, and the runtime that only the test needs.
 fn servers() -> (Runtime, Vec<RedisServer>) {
@@ -20,11 +20,13 @@ fn servers() -> (Runtime, Vec<RedisServer>) {
 #[test]
 fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
     let (runtime, servers) = servers();
-    let redlock = over(&servers).ttl(2 * SECOND).build().unwrap();
+    let redlock = over(&servers).build().unwrap();
     let guard = redlock.blocking_lock("job").unwrap();
     let other = over(&servers).wait(millis(200)).build().unwrap();
-    // Twice the ttl: the lease has been renewed meanwhile.
-    sleep(4 * SECOND);
+    guard.renew_fast();
+    for _ in 0..2 {
+        runtime.block_on(renewed(&guard));
+    }
     assert!(guard.is_valid());
     let refused = other.blocking_lock("job").expect_err("it is held");
     assert!(refused.is_contended(), "{refused:?}");

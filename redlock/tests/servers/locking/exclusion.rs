@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 
 use redlock::{LockError, Redlock};
-use testkit::RedisServer;
+use testkit::{PATIENCE, RedisServer};
 
 use crate::support::{SECOND, connected, lock_keys, long_lived, over};
 
@@ -64,11 +64,11 @@ async fn several_keys_are_taken_together_or_not_at_all() {
     let both = redlock.try_lock(["sku:1", "sku:2"]).await;
     assert!(matches!(both, Err(LockError::Contended { .. })), "{both:?}");
     // If the refused attempt had left a key, this would fail.
-    let other = redlock.lock("sku:1").wait(5 * SECOND).await.unwrap();
+    let other = redlock.lock("sku:1").wait(PATIENCE).await.unwrap();
     drop((one, other));
     let both = redlock
         .lock(["sku:2", "sku:1"])
-        .wait(5 * SECOND)
+        .wait(PATIENCE)
         .await
         .unwrap();
     let swapped = redlock.try_lock(["sku:1", "sku:2"]).await;
@@ -85,7 +85,7 @@ async fn a_key_that_never_expires_is_contended_for_the_longest_lease() {
     let servers = RedisServer::fleet(1).await.unwrap();
     crate::support::command(&servers[0], &["SET", "job", "by hand"]).await;
     let redlock = over(&servers)
-        .ttl(SECOND)
+        .ttl(5 * SECOND)
         .max_ttl(7 * SECOND)
         .build()
         .unwrap();

@@ -290,6 +290,7 @@ async fn counters_agree(servers: &[RedisServer]) -> bool {
 #[tokio::test]
 async fn a_write_back_is_paid_once() {
     let servers = RedisServer::fleet(3).await.unwrap();
+    let started = std::time::Instant::now();
     let redlock = connected(&servers).await;
     command(
         &servers[0],
@@ -306,10 +307,12 @@ async fn a_write_back_is_paid_once() {
     let before = scripts_run(&servers[1]).await;
     redlock.lock("job").await.unwrap().release().await.unwrap();
     assert!(redlock.close(PATIENCE).await);
-    assert_eq!(
-        scripts_run(&servers[1]).await - before,
-        2,
-        "they agree again"
+    let sent = scripts_run(&servers[1]).await - before;
+    // Every five seconds, a client tells the node its `max_ttl`.
+    let told = started.elapsed().as_secs() / 5;
+    assert!(
+        (2..=2 + told).contains(&sent),
+        "they agree again: {sent} commands"
     );
 }
 

@@ -2,13 +2,12 @@
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::Instant;
 
 use futures_util::future::join_all;
 use redlock::LossReason;
 use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis};
+use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis, renewed};
 
 #[tokio::test]
 async fn readers_keep_every_writer_out_and_writers_every_reader() {
@@ -72,12 +71,13 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
 async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (one, other) = (connected(&servers).await, connected(&servers).await);
-    let ttl = 2 * SECOND;
     let readers = [
-        one.lock_shared("catalog").ttl(ttl).await.unwrap(),
-        other.lock_shared("catalog").ttl(ttl).await.unwrap(),
+        one.lock_shared("catalog").await.unwrap(),
+        other.lock_shared("catalog").await.unwrap(),
     ];
-    let start = Instant::now();
+    for reader in &readers {
+        reader.renew_fast();
+    }
     // One server after the other loses its data, and gets the readers back with the next renewal.
     for server in &servers {
         command(server, &["FLUSHALL"]).await;
@@ -91,14 +91,21 @@ async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
         })
         .await;
     }
-    testkit::eventually(|| async { start.elapsed() > 2 * ttl }).await;
+    for reader in &readers {
+        renewed(reader).await;
+    }
     assert!(readers.iter().all(|reader| reader.is_valid()));
     let inspection = one.inspect("catalog").await;
     assert_eq!(inspection.holder().as_deref(), Some("redlock:shared"));
 
-    for server in &servers {
-        command(server, &["DEL", "catalog"]).await;
-    }
+    // A renewal between two deletions heals the first server, so the deletions may need a retry.
+    testkit::eventually(async || {
+        for server in &servers {
+            command(server, &["DEL", "catalog"]).await;
+        }
+        readers.iter().all(|reader| !reader.is_valid())
+    })
+    .await;
     for reader in readers {
         assert_eq!(
             reader.lost().await,

@@ -7,7 +7,8 @@ use testkit::RedisServer;
 
 use crate::support::queue::queued;
 use crate::support::{
-    SECOND, command, commands_run, connected, impatient, millis, over, scripts_run, warm_up,
+    SECOND, command, commands_run, connected, impatient, long_lived, millis, over, scripts_run,
+    warm_up,
 };
 
 #[tokio::test]
@@ -68,7 +69,7 @@ async fn without_waiters_nothing_is_listened_to() {
 async fn refused_locks_are_not_released() {
     const ATTEMPTS: u64 = 50;
     let servers = RedisServer::fleet(3).await.unwrap();
-    let (holder, other) = (connected(&servers).await, connected(&servers).await);
+    let (holder, other) = (long_lived(&servers).await, long_lived(&servers).await);
     let _guard = holder.lock("order:42").renew(false).await.unwrap();
     testkit::eventually(|| async { crate::support::lock_keys(&servers).await.len() == 3 }).await;
     let all = async || {

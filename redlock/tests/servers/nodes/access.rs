@@ -128,7 +128,7 @@ async fn a_key_of_another_type_is_the_wrong_type_on_that_node_alone() {
         matches!(&first.state, redlock::NodeState::Error(f) if f.cause == Cause::WrongType),
         "{first}"
     );
-    guard.extend(SECOND).await.unwrap();
+    guard.extend(10 * SECOND).await.unwrap();
     guard.release().await.unwrap();
     command(&servers[1], &["HSET", "order:42", "redisson", "1"]).await;
     let error = redlock.try_lock("order:42").await.unwrap_err();

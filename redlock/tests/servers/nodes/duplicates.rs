@@ -46,7 +46,7 @@ async fn a_job_that_has_started_runs_to_its_end_and_both_urls_are_named() {
     let (proxy, alias) = alias(&servers[0]).await;
     let notes = Notes::new();
     let work = format!("echo up > {}; {}", notes.quoted("up"), notes.until_end());
-    let mut run = script(&servers, &["--ttl", "4s"], &work);
+    let mut run = script(&servers, &["--ttl", "4s", "--grace", "200ms"], &work);
     let urls = [servers[0].url(), alias, servers[1].url()];
     let child = run.env("REDLOCK_NODES", urls.join(",")).spawn().unwrap();
     notes.lines("up", 1).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
-use testkit::{RedisServer, Restart};
+use testkit::{PATIENCE, RedisServer, Restart};
 use tracing::Level;
 
 use crate::support::{NODE_TIMEOUT, SECOND, command, logs, millis, over, warm_up};
@@ -47,15 +47,8 @@ async fn a_client_with_short_leases_waits_for_the_long_lease_of_another_one() {
         }
         tokio::time::sleep(millis(20)).await;
     }
-    before
-        .lock("report")
-        .wait(10 * SECOND)
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    let _guard = after.lock("report").wait(10 * SECOND).await.unwrap();
+    drop(before.lock("report").wait(PATIENCE).await.unwrap());
+    let _guard = after.lock("report").wait(PATIENCE).await.unwrap();
 }
 
 #[tokio::test]

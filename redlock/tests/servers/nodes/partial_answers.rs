@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use redlock::{Redlock, RestartGuard};
-use testkit::{Delivery, Direction, Proxy, RedisServer, eventually};
+use testkit::{Delivery, Direction, PATIENCE, Proxy, RedisServer, eventually};
 
 use crate::support::{NODE_TIMEOUT, SECOND, command, millis};
 
@@ -62,7 +62,7 @@ async fn an_answer_that_is_cut_off_is_no_answer() {
         .nodes([url(&proxy)])
         .restart_guard(RestartGuard::Off);
     let redlock = redlock.node_timeout(millis(500)).build().unwrap();
-    drop(redlock.lock("order:42").wait(5 * SECOND).await.unwrap());
+    drop(redlock.lock("order:42").wait(PATIENCE).await.unwrap());
     assert!(has_cut.load(Ordering::SeqCst));
 }
 

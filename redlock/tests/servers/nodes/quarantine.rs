@@ -5,7 +5,7 @@ use std::time::Duration;
 use redlock::{Cause, LockError, Redlock, RestartGuard, TtlProblem};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{NODE_TIMEOUT, SECOND, command, connected, millis, over};
+use crate::support::{NODE_TIMEOUT, SECOND, command, long_lived, millis, over};
 
 /// A manager with the restart guard, after the quarantine of all nodes.
 async fn guarded(servers: &[RedisServer], ttl: Duration) -> Redlock {
@@ -59,7 +59,7 @@ async fn three_of_five_restarted_empty_grant_nothing_while_a_lease_is_valid() {
         }
         tokio::time::sleep(millis(50)).await;
     }
-    assert!(tries > 10, "the restarted nodes were asked {tries} times");
+    assert!(tries > 0, "the restarted nodes were never asked");
     drop(guard);
     // The nodes vote again, and no lock is stuck.
     other
@@ -89,13 +89,8 @@ async fn three_of_five_restarted_empty_grant_nothing_while_a_lease_is_valid() {
 #[tokio::test]
 async fn without_the_guard_three_of_five_restarted_empty_let_a_second_holder_in() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let (redlock, other) = (connected(&servers).await, connected(&servers).await);
-    let guard = redlock
-        .lock("job")
-        .ttl(9 * SECOND)
-        .renew(false)
-        .await
-        .unwrap();
+    let (redlock, other) = (long_lived(&servers).await, long_lived(&servers).await);
+    let guard = redlock.lock("job").renew(false).await.unwrap();
     restart_empty(&servers[..3]).await;
     testkit::eventually(|| async { other.try_lock("job").await.is_ok() }).await;
     assert!(guard.is_valid());

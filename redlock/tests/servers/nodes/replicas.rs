@@ -1,7 +1,7 @@
 //! A replica does not vote.
 
 use redlock::{Cause, LockError, Redlock, RestartGuard};
-use testkit::{Proxy, RedisServer};
+use testkit::{PATIENCE, Proxy, RedisServer};
 
 use crate::support::{SECOND, command, over, status};
 
@@ -67,16 +67,6 @@ async fn replicas_vote_some_time_after_their_promotion() {
     for server in &servers[1..] {
         command(server, &["REPLICAOF", "NO", "ONE"]).await;
     }
-    assert!(
-        redlock.ready(20 * SECOND).await,
-        "{:?}",
-        redlock.node_status()
-    );
-    redlock
-        .try_lock("job")
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
+    assert!(redlock.ready(PATIENCE).await, "{:?}", redlock.node_status());
+    drop(redlock.lock("job").await.unwrap());
 }

@@ -2,8 +2,10 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use testkit::{RedisServer, eventually};
+use testkit::{Delivery, Direction, PATIENCE, Proxy, RedisServer, eventually};
 use tokio::io::{AsyncReadExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -29,12 +31,19 @@ async fn a_lease_moves_to_a_new_connection_and_no_release_overtakes_its_acquire(
     let redlock = builder.build().unwrap();
     let (forget, forgotten) = tokio::sync::oneshot::channel();
     let (mut old, guard) = tokio::join!(carry(&listener, servers[0].addr(), forgotten), async {
-        let guard = redlock.lock("job").ttl(4 * SECOND).await.unwrap();
+        let guard = redlock.lock("job").await.unwrap();
         forget.send(()).unwrap();
         guard
     });
     let address = servers[0].addr();
-    tokio::spawn(async move { carry(&listener, address, std::future::pending::<()>()).await });
+    // On a busy machine, the client may give up a new connection and open another one.
+    tokio::spawn(async move {
+        loop {
+            let (mut client, _) = listener.accept().await.unwrap();
+            let mut server = TcpStream::connect(address).await.unwrap();
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
 
     // Its acquire and its release go into the silent connection.
     let given_up = tokio::time::timeout(millis(20), redlock.try_lock("given up")).await;
@@ -53,7 +62,18 @@ async fn a_lease_moves_to_a_new_connection_and_no_release_overtakes_its_acquire(
 #[tokio::test]
 async fn a_node_that_hangs_for_a_moment_keeps_its_connection() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let logins = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&logins);
+    let proxy = Proxy::with_hook(servers[0].addr(), move |direction, bytes| {
+        if direction == Direction::Requests && String::from_utf8_lossy(bytes).contains("HELLO") {
+            counter.fetch_add(1, Ordering::Relaxed);
+        }
+        Delivery::Whole
+    });
+    let proxy = proxy.await;
+    // The client gives up a silent connection only after the node timeout.
+    let builder = unguarded().nodes([format!("redis://{}", proxy.addr())]);
+    let redlock = builder.node_timeout(PATIENCE).build().unwrap();
     let guard = redlock.lock("job").await.unwrap();
     let oldest_client = async || {
         let clients = servers[0].command(&["CLIENT", "LIST"]).await.unwrap();
@@ -62,13 +82,14 @@ async fn a_node_that_hangs_for_a_moment_keeps_its_connection() {
         ids.fold(u64::MAX, u64::min)
     };
     let before = oldest_client().await;
+    let earlier_logins = logins.load(Ordering::Relaxed);
     servers[0].pause().await.unwrap();
     guard.renew_fast();
     let is_overdue = async || guard.validity() < 8 * SECOND;
-    eventually(is_overdue).await;
+    let has_tried_a_spare = || logins.load(Ordering::Relaxed) > earlier_logins;
+    eventually(async || is_overdue().await && has_tried_a_spare()).await;
     servers[0].resume().await.unwrap();
     eventually(async || !is_overdue().await).await;
-    assert!(commands_run(&servers[0], "hello").await > 1, "it has tried");
     assert_eq!(oldest_client().await, before);
 }
 

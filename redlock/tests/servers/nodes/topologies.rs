@@ -1,11 +1,13 @@
 //! Sentinel and Cluster through the factories and through plain URLs.
 
+use std::time::Instant;
+
 use redis::cluster::ClusterClientBuilder;
 use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
 use testkit::{PATIENCE, RedisCluster, RedisServer, Restart, Sentinel};
 
-use crate::support::{LONG_TTL, SECOND, over, status, unguarded};
+use crate::support::{LONG_TTL, SECOND, over, unguarded};
 
 /// Locks, contends, extends and releases.
 async fn smoke(redlock: &Redlock, resource: &str) {
@@ -14,7 +16,7 @@ async fn smoke(redlock: &Redlock, resource: &str) {
         redlock.try_lock(resource).await,
         Err(LockError::Contended { .. })
     ));
-    guard.extend(SECOND).await.unwrap();
+    guard.extend(10 * SECOND).await.unwrap();
     let token = guard.fence();
     guard.release().await.unwrap();
     assert!(redlock.lock(resource).await.unwrap().fence() > token);
@@ -52,13 +54,12 @@ async fn a_restart_is_noticed_with_a_client_factory_too() {
         .max_ttl(SECOND)
         .build()
         .unwrap();
-    assert!(redlock.ready(10 * SECOND).await);
+    assert!(redlock.ready(PATIENCE).await);
+    let restarted = Instant::now();
     server.restart(Restart::Empty).await.unwrap();
-    testkit::eventually(async || {
-        matches!(status(&redlock, "locks"), Some(Cause::Quarantined { .. }))
-    })
-    .await;
-    assert!(redlock.ready(10 * SECOND).await);
+    // The quarantine is too brief to poll for. A stall can only make the wait longer.
+    drop(redlock.lock("job").wait(PATIENCE).await.unwrap());
+    assert!(restarted.elapsed() >= 2 * SECOND, "the node votes at once");
 }
 
 #[tokio::test]

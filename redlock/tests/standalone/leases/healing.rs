@@ -7,7 +7,7 @@ use redlock::node::{Peers, Request, Responder};
 use redlock::{LossReason, Node, Redlock, RestartGuard, SimNode};
 use testkit::PATIENCE;
 
-use crate::support::{LONG_TTL, SECOND, millis};
+use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, millis};
 
 /// A node that delays each heal, until a release has overtaken it or some time has passed.
 #[derive(Debug)]
@@ -70,19 +70,25 @@ async fn a_heal_is_never_sent_after_the_release_of_a_lost_lease() {
     let redlock = builder
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
+        .node_timeout(NODE_TIMEOUT)
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap();
-    let guard = redlock
-        .lock("job")
-        .max_hold(millis(1_500))
-        .renew(false)
-        .await
-        .unwrap();
-    nodes[0].stop();
-    nodes[0].start(false);
-    guard.extend(LONG_TTL).await.unwrap();
-    testkit::eventually(async || healing.load(Ordering::SeqCst)).await;
+    let began = std::time::Instant::now();
+    // On a busy machine, a lease can end before its heal begins.
+    let guard = loop {
+        let request = redlock.lock("job").max_hold(millis(1_500)).renew(false);
+        let guard = request.await.unwrap();
+        nodes[0].stop();
+        nodes[0].start(false);
+        let extended = guard.extend(LONG_TTL).await;
+        assert!(extended.is_ok() || !guard.is_valid(), "{extended:?}");
+        testkit::eventually(async || healing.load(Ordering::SeqCst) || !guard.is_valid()).await;
+        if healing.load(Ordering::SeqCst) {
+            break guard;
+        }
+        assert!(began.elapsed() < PATIENCE, "no heal is sent");
+    };
     assert_eq!(guard.lost().await, LossReason::MaxHold);
     drop(guard);
     assert!(redlock.close(PATIENCE).await);

@@ -136,7 +136,7 @@ async fn loss_in_the_moment_the_work_ends_wins() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn work_under_a_lock_can_be_spawned() {
     let (redlock, _) = simulated(3);
     let local = String::from("moved in");

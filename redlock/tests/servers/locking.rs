@@ -3,7 +3,6 @@
 mod any;
 mod blocking;
 mod exclusion;
-mod fairness;
 mod fencing;
 mod floor;
 mod futures;

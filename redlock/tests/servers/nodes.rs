@@ -24,6 +24,5 @@ mod sentinel;
 mod setups;
 mod silent_connections;
 mod slow_connections;
-mod slow_nodes;
 mod tls;
 mod topologies;

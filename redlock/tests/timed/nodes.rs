@@ -2,3 +2,5 @@
 
 mod outage;
 mod refusals;
+mod slow_nodes;
+mod spares;

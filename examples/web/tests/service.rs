@@ -117,12 +117,12 @@ async fn sigterm_lets_a_request_finish_and_leaves_no_key() {
 }
 
 #[test]
-fn the_guide_shows_this_program() {
+fn the_guide_shows_parts_of_this_program() {
     let guide = Document::read("redlock/docs/guide.md");
     let shown = &guide.in_language("rust,ignore").next().unwrap().text;
     let source = include_str!("../src/main.rs");
-    assert!(
-        shown.starts_with("#[tokio::main]") && source.ends_with(shown),
-        "{shown}"
-    );
+    assert!(shown.starts_with("async fn pay("), "{shown}");
+    for part in shown.split("\n\n") {
+        assert!(source.contains(part), "{part}");
+    }
 }

@@ -145,7 +145,7 @@ async fn restarts_of_a_service_without_a_run_id_are_noticed() {
     assert!(redlock.ready(PATIENCE).await, "{:?}", redlock.node_status());
     // Uptimes are whole seconds. So the restart of a younger server might not be noticed.
     tokio::time::sleep(3 * SECOND).await;
-    drop(redlock.lock("job").await.unwrap());
+    drop(redlock.try_lock("job").await.unwrap());
     let restarted = Instant::now();
     server.restart(Restart::Empty).await.unwrap();
     // The quarantine is too brief to poll for. A stall can only make the wait longer.

@@ -68,5 +68,5 @@ async fn replicas_vote_some_time_after_their_promotion() {
         command(server, &["REPLICAOF", "NO", "ONE"]).await;
     }
     assert!(redlock.ready(PATIENCE).await, "{:?}", redlock.node_status());
-    drop(redlock.lock("job").await.unwrap());
+    drop(redlock.try_lock("job").await.unwrap());
 }

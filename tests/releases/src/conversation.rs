@@ -21,7 +21,7 @@ const OPENAPI_NAMES: &str = "openapi-names.txt";
 /// The file that `stock backup` has made of the SQLite database. Releases before 94fae6b have none.
 const BACKUP: &str = "backup.db";
 
-/// A field of cbd55d1 that has an upgrade step in UPGRADING-0.1.0.md.
+/// A field of cbd55d1 that has an upgrade step in docs/upgrading-from-0.1.0.md.
 const WAIVED: &str = "GET /v1/room: response 200.batches.requests_by_power_of_two";
 
 /// Fields with times and with prose.

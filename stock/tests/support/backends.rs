@@ -4,6 +4,7 @@
 mod servers;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard, SimNode};
 use sqlx::sqlite::SqliteConnection;
@@ -17,6 +18,10 @@ use testkit::SqlDatabase;
 
 #[cfg(feature = "server-tests")]
 pub(crate) use self::servers::locks;
+
+/// The node timeout of the tests. It outlasts a thread or a server that stalls for two seconds.
+/// After a timeout, changes would go on without leases.
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A database with its tables. It is removed when this value is dropped.
 pub(crate) struct Backend {
@@ -131,8 +136,15 @@ pub(crate) fn locks_on(nodes: &[SimNode]) -> Redlock {
     let builder = nodes
         .iter()
         .cloned()
-        .fold(Redlock::builder(), |builder, node| builder.node(node));
-    builder.restart_guard(RestartGuard::Off).build().unwrap()
+        .fold(lock_builder(), |builder, node| builder.node(node));
+    builder.build().unwrap()
+}
+
+/// A builder without nodes and restart guard.
+pub(crate) fn lock_builder() -> redlock::Builder {
+    Redlock::builder()
+        .node_timeout(NODE_TIMEOUT)
+        .restart_guard(RestartGuard::Off)
 }
 
 /// A lock manager with five new in-process nodes.

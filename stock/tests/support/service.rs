@@ -11,6 +11,7 @@ use stock::request::RequestId;
 use stock::service::{BoundListener, Service};
 use stock::settings::{Settings, Tokens};
 use tempfile::TempDir;
+use testkit::PATIENCE;
 
 use crate::support::http::http_client;
 use crate::support::own_process::assert_own;
@@ -188,10 +189,7 @@ impl Client {
             if answer.body.to_string().contains(text) {
                 return answer;
             }
-            assert!(
-                started.elapsed() < Duration::from_secs(10),
-                "{text} is not in {answer:?}"
-            );
+            assert!(started.elapsed() < PATIENCE, "{text} is not in {answer:?}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -12,10 +12,10 @@ use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, Request};
 use stock::store::{self, Access};
-use testkit::{Child, RedisServer};
+use testkit::{Child, PATIENCE, RedisServer};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
-use crate::support::backends::leased_with;
+use crate::support::backends::{leased, leased_with};
 use crate::support::failpoints::signal_once_at;
 use crate::support::records;
 
@@ -25,6 +25,9 @@ const DATABASE: &str = "STOCK_WORKER_DATABASE";
 const NODES: &str = "STOCK_WORKER_NODES";
 
 const PLANTED: &str = "STOCK_WORKER_PLANTED";
+
+/// If this variable is set, the database keeps silent sessions as long as in production.
+const LONG_SESSIONS: &str = "STOCK_WORKER_LONG_SESSIONS";
 
 /// The prefix of lines for the test.
 const ANSWER: &str = "worker: ";
@@ -69,6 +72,21 @@ impl Worker {
     }
 
     pub(crate) async fn start(database: &str, nodes: &str, planted: Option<&str>) -> Self {
+        Self::spawn(Self::command(database, nodes, planted)).await
+    }
+
+    /// Starts a process that keeps its rows locked long after its leases have ended.
+    pub(crate) async fn with_long_sessions(
+        database: &str,
+        nodes: &str,
+        planted: Option<&str>,
+    ) -> Self {
+        let mut command = Self::command(database, nodes, planted);
+        command.env(LONG_SESSIONS, "on");
+        Self::spawn(command).await
+    }
+
+    fn command(database: &str, nodes: &str, planted: Option<&str>) -> Command {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
             .args([
@@ -80,6 +98,10 @@ impl Worker {
             .env(DATABASE, database)
             .env(NODES, nodes)
             .envs(planted.map(|planted| (PLANTED, planted)));
+        command
+    }
+
+    async fn spawn(mut command: Command) -> Self {
         let worker = Self(Child::spawn(&mut command).unwrap());
         assert_eq!(worker.answer().await, "ready");
         worker
@@ -95,7 +117,7 @@ impl Worker {
 
     /// Waits until the process is paused.
     pub(crate) async fn stopped(&self) {
-        self.0.paused(Duration::from_secs(20)).await.unwrap();
+        self.0.paused(PATIENCE).await.unwrap();
     }
 
     pub(crate) fn resume(&self) {
@@ -108,7 +130,7 @@ impl Worker {
     }
 
     async fn answer(&self) -> String {
-        let answer = self.0.line_after(ANSWER, Duration::from_secs(30));
+        let answer = self.0.line_after(ANSWER, PATIENCE);
         answer.await.unwrap()
     }
 }
@@ -128,6 +150,9 @@ async fn process() {
         "" => Arc::new(RowLock::new(
             store::open(&database.parse().unwrap()).await.unwrap(),
         )),
+        nodes if std::env::var_os(LONG_SESSIONS).is_some() => {
+            Arc::new(Redlocked::new(leased(&database).await, short_locks(nodes)))
+        }
         nodes => Arc::new(repository(&database, nodes).await),
     };
     println!("{ANSWER}ready");

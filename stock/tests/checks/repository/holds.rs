@@ -8,6 +8,7 @@ use stock::operation::Operation;
 use stock::repository::StockRepository;
 use stock::request::{Change, OrderId};
 use stock::store::{PageSize, Store};
+use testkit::eventually;
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{explained, fresh_order, make, quantity, seconds};
@@ -133,18 +134,9 @@ async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
         .await
         .expect("locked, for as long as it takes");
 
-    let (ended, until) = (
-        tokio::time::Duration::from_millis(20),
-        std::time::Instant::now() + Duration::from_secs(10),
-    );
-    let listed = loop {
-        let listed = expired(store, &[&paid, &late, &prolonged]).await;
-        if listed.len() == 3 {
-            break listed;
-        }
-        assert!(std::time::Instant::now() < until, "{listed:?}");
-        tokio::time::sleep(ended).await;
-    };
+    let orders = [&paid, &late, &prolonged];
+    eventually(async || expired(store, &orders).await.len() == 3).await;
+    let listed = expired(store, &orders).await;
     // The record was created before the holds. Both times are from the clock of the database.
     let log = store
         .logs(key, None, PageSize::default())
@@ -205,14 +197,11 @@ async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject: &Subject) 
         .await
         .expect("locked");
     repository.change(change(Reserve, 2)).await.expect("paid");
-    let until = std::time::Instant::now() + Duration::from_secs(10);
-    let hold = loop {
-        if let Some(hold) = expired(store, &[&order]).await.pop() {
-            break hold;
-        }
-        assert!(std::time::Instant::now() < until, "it does not end");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+    eventually(async || !expired(store, &[&order]).await.is_empty()).await;
+    let hold = expired(store, &[&order])
+        .await
+        .pop()
+        .expect("it has expired");
     let refused = async |operation, units| {
         repository
             .change(change(operation, units))

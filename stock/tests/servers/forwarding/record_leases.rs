@@ -63,10 +63,9 @@ async fn the_log_has_the_token_of_the_record_for_a_forwarded_change() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
     let shop = Shop::open().await;
-    let settings = [("STOCK_REQUEST_TIMEOUT", "5"), ("STOCK_ADVERTISE", "off")];
     let instances = [
-        shop.instance(&settings[..1]).await,
-        shop.instance(&settings).await,
+        shop.instance(&[]).await,
+        shop.instance(&[("STOCK_ADVERTISE", "off")]).await,
     ];
     instances[0].client.make(1, 100).await;
     let program = locks(&shop.nodes);
@@ -80,6 +79,7 @@ async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
     };
     drop(buyer);
     for owner in [&present, "stock-writer/of-an-older-version"] {
+        // The guard renews the lease, so a request that waited for the lease would fail.
         let _kept = program
             .lock(LEASE)
             .owner(owner)

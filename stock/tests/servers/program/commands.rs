@@ -182,7 +182,7 @@ async fn health_is_asked_where_the_instance_listens() {
         status == Some(0) && out.contains("degraded")
     };
     testkit::eventually(is_degraded).await;
-    let (status, [out, _]) = ask(&here, &["--live"]).await;
+    let (status, [out, _]) = ask(&here, &["--live", "--timeout", "60"]).await;
     assert_eq!((status, &*out), (Some(0), "{\"status\":\"ok\"}"));
     program.signal(Signal::STOP);
     let (status, [_, err]) = ask(&here, &["--live", "--timeout", "1"]).await;

@@ -7,9 +7,9 @@ use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::operation::Operation;
 use stock::repository::{Redlocked, StockRepository};
 use stock::request::{Change, Request};
-use testkit::{RedisServer, Restart, eventually};
+use testkit::{PATIENCE, RedisServer, Restart, eventually};
 
-use crate::support::backends::{Backend, locks};
+use crate::support::backends::{Backend, lock_builder, locks};
 use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records;
@@ -50,7 +50,7 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap();
-    let repository = Redlocked::new(backend.leased.clone(), short).wait(Duration::from_secs(5));
+    let repository = Redlocked::new(backend.leased.clone(), short).wait(PATIENCE);
     let key = records::make(&repository, 10).await;
     let lock = Change::new(key, Operation::Lock, records::quantity(1));
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
@@ -61,9 +61,10 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
         let repository = repository.clone();
         async move { repository.apply(Request::one(lock)).await }
     });
-    for node in &nodes {
-        testkit::eventually(|| async { !node.keys("lock:*").await.is_empty() }).await;
-    }
+    // The transaction has begun under its lease. A poll of the nodes could miss so short a lease.
+    let blocked = "SELECT id FROM information_schema.processlist \
+                   WHERE db = DATABASE() AND state LIKE 'Waiting for table%'";
+    eventually(async || !backend.by_hand(blocked).await.is_empty()).await;
     for node in &nodes {
         node.kill().await.unwrap();
     }
@@ -84,7 +85,10 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
 async fn no_lock_outlives_its_operation() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
-    let repository = backend.redlocked(&locks(&nodes));
+    // With so long a ttl, only a release can remove a key in time.
+    let ttl = 10 * PATIENCE;
+    let lasting = lock_builder().nodes(nodes.iter().map(RedisServer::url));
+    let repository = backend.redlocked(&lasting.ttl(ttl).max_ttl(ttl).build().unwrap());
     let key = records::make(repository.as_ref(), 10).await;
     for units in [1, 100] {
         let _ = repository
@@ -92,8 +96,7 @@ async fn no_lock_outlives_its_operation() {
             .await;
     }
     // A majority has confirmed the release. The last node may get it later.
-    // The limit is below the ttl of 10 s, so that only a release can end the wait.
-    testkit::eventually_within(Duration::from_secs(8), async || {
+    eventually(async || {
         let mut left = 0;
         for node in &nodes {
             left += node.keys("lock:*").await.len();

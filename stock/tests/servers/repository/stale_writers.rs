@@ -19,8 +19,8 @@ pub(crate) async fn the_older_comes_between(
     let nodes = RedisServer::fleet(3).await.unwrap();
     let nodes = urls(&nodes);
     let key = records::make(backend.row_lock().as_ref(), 1_000).await;
-    let older = Worker::start(&backend.url, &nodes, planted).await;
-    let newer = Worker::start(&backend.url, &nodes, planted).await;
+    let older = Worker::with_long_sessions(&backend.url, &nodes, planted).await;
+    let newer = Worker::with_long_sessions(&backend.url, &nodes, planted).await;
     older.lock(&[key], NEXT_BATCH, 500).await;
     older.stopped().await;
     newer.lock(&[key], CLAIMED, 500).await;

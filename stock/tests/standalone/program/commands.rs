@@ -257,7 +257,8 @@ async fn health_speaks_tls_and_trusts_the_instances_own_certificate_only() {
             ("STOCK_TLS_CERT", &*format!("{name}.pem")),
             ("STOCK_TLS_KEY", &*format!("{name}.key")),
         ];
-        let output = run(&folder, &["health", "--live", "--bind", &bind], &variables).await;
+        let args = ["health", "--live", "--timeout", "60", "--bind", &bind];
+        let output = run(&folder, &args, &variables).await;
         assert_eq!(output.status.code(), Some(expected), "{output:?}");
     }
 }

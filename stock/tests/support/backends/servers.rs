@@ -1,9 +1,9 @@
 //! Backends on MariaDB and MySQL, and locks on Redis servers.
 
-use redlock::{Redlock, RestartGuard};
+use redlock::Redlock;
 use testkit::{Proxy, RedisServer, SqlDatabase, SqlServer};
 
-use super::{Backend, Place, leased, migrated};
+use super::{Backend, Place, leased, lock_builder, migrated};
 
 impl Backend {
     /// A database on the MariaDB that all tests share.
@@ -61,6 +61,6 @@ impl Backend {
 
 /// A lock manager on these servers, which have just started.
 pub(crate) fn locks(nodes: &[RedisServer]) -> Redlock {
-    let builder = Redlock::builder().nodes(nodes.iter().map(RedisServer::url));
-    builder.restart_guard(RestartGuard::Off).build().unwrap()
+    let builder = lock_builder().nodes(nodes.iter().map(RedisServer::url));
+    builder.build().unwrap()
 }

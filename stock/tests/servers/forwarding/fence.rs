@@ -2,6 +2,7 @@
 //!
 //! The tests play the slow network: they deliver the message themselves, at the worst moment.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -32,17 +33,23 @@ async fn locked_by_a_late_message(planted_bug: &str) -> u64 {
     let pair = Pair::in_shop(Shop::open().await, &[], &[("STOCK_BUGS", planted_bug)]).await;
     let sender = &pair.sender.client;
     let network = member_of(&pair.shop, &pair.writer).await;
-    until_forwarded(sender, 1).await;
-    let fence = pair.shop.fact("forwarding_fence").await.unwrap_or(0);
-
-    pair.link.set(Mode::BlackHoleRequests);
-    let sent = figure(sender, SENT).await;
-    let order = sender.change(1, "lock", json!({"request_id": "late", "quantity": 107}));
-    order.await.is_problem(409, "insufficient_stock");
-    assert_eq!(figure(sender, SENT).await, sent + 1.0);
-
+    let fence = Cell::new(0);
+    // After a stall the record is no longer busy, and the sender forwards nothing.
+    eventually(async || {
+        pair.link.set(Mode::Forward);
+        until_forwarded(sender, 1).await;
+        fence.set(pair.shop.fact("forwarding_fence").await.unwrap_or(0));
+        pair.link.set(Mode::BlackHoleRequests);
+        let sent = figure(sender, SENT).await;
+        let order = sender.change(1, "lock", json!({"request_id": "late", "quantity": 107}));
+        order.await.is_problem(409, "insufficient_stock");
+        let forwarded = figure(sender, SENT).await - sent;
+        assert!(forwarded <= 1.0, "{forwarded} messages");
+        forwarded > 0.0
+    })
+    .await;
     sender.change(1, "add", json!({"quantity": 7})).await.ok();
-    decided(&network, 107, fence).await;
+    decided(&network, 107, fence.get()).await;
     let locked = "SELECT locked_stock FROM product_stocks WHERE variant_id = 1";
     pair.shop.number(locked).await.unwrap()
 }

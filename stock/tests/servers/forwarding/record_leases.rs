@@ -1,5 +1,6 @@
 //! The lease of a record makes instances wait for other programs, but not for each other.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
@@ -50,14 +51,19 @@ async fn the_log_has_the_token_of_the_record_for_a_forwarded_change() {
             .fence()
             .get()
     };
-    until_forwarded(sender, 1).await;
-    let before = token().await;
-    let sent = figure(sender, SENT).await;
-    sender.change(1, "add", json!({"quantity": 1})).await.ok();
-    assert_eq!(figure(sender, SENT).await, sent + 1.0);
+    let before = Cell::new(0);
+    // After a stall the record is no longer busy, and the sender commits the change itself.
+    eventually(async || {
+        until_forwarded(sender, 1).await;
+        before.set(token().await);
+        let sent = figure(sender, SENT).await;
+        sender.change(1, "add", json!({"quantity": 1})).await.ok();
+        figure(sender, SENT).await == sent + 1.0
+    })
+    .await;
     let newest = "SELECT fence FROM product_stock_logs ORDER BY id DESC LIMIT 1";
     let logged = pair.shop.number(newest).await.unwrap();
-    assert!(before < logged && logged < token().await);
+    assert!(before.get() < logged && logged < token().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

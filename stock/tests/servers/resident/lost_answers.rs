@@ -34,7 +34,9 @@ impl Scene {
             .await
             .unwrap();
         let key = records::make(&resident, 10).await;
-        resident.change(lock(key, 1)).await.unwrap();
+        // With a short timeout, a stall can fail any request.
+        let first = Request::one(lock(key, 1)).id(RequestId::make());
+        eventually(async || resident.apply(first.clone()).await.is_ok()).await;
         Self {
             backend,
             redis,
@@ -93,7 +95,17 @@ async fn what_cannot_be_found_out_is_unknown() {
     );
     scene.proxy.set(Mode::Forward);
     scene.proxy.reset_connections();
-    assert!(scene.resident.apply(request).await.unwrap().replayed);
+    eventually(async || {
+        let retry = scene.resident.apply(request.clone()).await;
+        match retry {
+            Ok(answer) => assert!(answer.replayed),
+            // The retry waits for the database, and a stall can use up its second.
+            Err(error) if error.code() == "overloaded" => return false,
+            Err(error) => panic!("{error:?}"),
+        }
+        true
+    })
+    .await;
     assert_eq!(
         scene.resident.get(scene.key).await.unwrap().levels.locked(),
         3

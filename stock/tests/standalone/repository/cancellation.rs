@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use stock::repository::{Redlocked, StockRepository};
+use testkit::PATIENCE;
 use tokio::sync::Notify;
 
 use crate::support::backends::{Backend, sim_locks};
@@ -14,15 +15,16 @@ use crate::support::records::{self, basket, lock};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_was_given_up_is_never_carried_out() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());
-    let repository =
-        Redlocked::new(backend.leased.clone(), redlock.clone()).wait(Duration::from_millis(600));
+    let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(PATIENCE);
     let key = records::make(&repository, 10).await;
     let other = redlock.lock(key.lock_key()).await.unwrap();
-    let dropped =
-        tokio::time::timeout(Duration::from_millis(200), repository.apply(basket(&[key])));
-    assert!(dropped.await.is_err(), "another client has the lock");
-    let error = repository.apply(basket(&[key])).await.unwrap_err();
+    let moment = Duration::from_millis(200);
+    let impatient = repository.clone().wait(moment);
+    let error = impatient.apply(basket(&[key])).await.unwrap_err();
     assert_eq!(error.code(), "lock_contended", "{error:?}");
+    // This request's deadline is far away, so only the cancellation can end it.
+    let dropped = tokio::time::timeout(moment, repository.apply(basket(&[key])));
+    assert!(dropped.await.is_err(), "another client has the lock");
     other.release().await.unwrap();
     // Requests are carried out in the order of their arrival.
     let answer = repository.apply(basket(&[key])).await.unwrap();

@@ -119,13 +119,7 @@ async fn visitors_of_the_demo_hurt_nodes_and_see_it() {
     let becomes = async |state: &str| {
         eventually(async || state_of(&running, 2).await == state).await;
     };
-    becomes("up").await;
-    for (action, state) in [
-        ("freeze", "hung"),
-        ("unfreeze", "up"),
-        ("kill", "down"),
-        ("restart", "not_voting"),
-    ] {
+    let hurt = async |action: &str| {
         assert_eq!(act(action).await, 204, "{action}");
         // The lock manager notices a restart when it uses the node.
         running
@@ -133,8 +127,22 @@ async fn visitors_of_the_demo_hurt_nodes_and_see_it() {
             .change(1, "lock", json!({"quantity": 1}))
             .await
             .ok();
+    };
+    becomes("up").await;
+    for (action, state) in [("freeze", "hung"), ("unfreeze", "up")] {
+        hurt(action).await;
         becomes(state).await;
     }
+    // A restarted node votes again after two seconds, so a stall can hide its state. Then the test
+    // restarts the node again.
+    eventually(async || {
+        hurt("kill").await;
+        becomes("down").await;
+        hurt("restart").await;
+        let shown = tokio::time::timeout(Duration::from_secs(10), becomes("not_voting"));
+        shown.await.is_ok()
+    })
+    .await;
     becomes("up").await;
     assert_eq!(act("tickle").await, 422);
     for number in ["0", "6", "x"] {

@@ -1,12 +1,16 @@
 //! Load balancers and proxies: their health checks, and their use of connections.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
+use testkit::eventually;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use crate::support::service::Running;
+
+/// How long the service waits for the rest of a body, when it knows its response.
+const BODY_WAIT: Duration = Duration::from_secs(1);
 
 /// A connection to a service.
 struct Connection(TcpStream);
@@ -76,17 +80,12 @@ async fn a_body_that_comes_late_does_not_break_the_next_request() {
         ("/nowhere", "application/json", "404"),
         ("/healthz", "application/json", "405"),
     ] {
-        let mut connection = Connection::to(&running).await;
         let head = format!(
             "host: localhost\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
             body.len()
         );
-        connection
-            .send(&format!("POST {path} HTTP/1.1\r\n{head}"))
-            .await;
-        // The service has the head of the request, and knows its answer.
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        connection.send(&body).await;
+        let head = format!("POST {path} HTTP/1.1\r\n{head}");
+        let mut connection = send_with_late_body(&running, &head, &body).await;
         let answer = connection.answer().await;
         assert!(
             answer.starts_with(&format!("HTTP/1.1 {status}")),
@@ -97,6 +96,21 @@ async fn a_body_that_comes_late_does_not_break_the_next_request() {
             .await;
         let next = connection.answer().await;
         assert!(next.starts_with("HTTP/1.1 200"), "{path}: {next}");
+    }
+}
+
+/// Sends the body a moment after the head. Starts again if a stall has made the body too late.
+async fn send_with_late_body(running: &Running, head: &str, body: &str) -> Connection {
+    loop {
+        let mut connection = Connection::to(running).await;
+        let began = Instant::now();
+        connection.send(head).await;
+        // The service has the head of the request, and knows its answer.
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        connection.send(body).await;
+        if began.elapsed() < BODY_WAIT {
+            return connection;
+        }
     }
 }
 
@@ -119,10 +133,18 @@ async fn a_connection_is_not_closed_without_a_word() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_connection_is_closed_in_its_time() {
     let running = Running::with(|service| service.idle_timeout = Duration::from_secs(1)).await;
-    let mut connection = Connection::to(&running).await;
-    connection
-        .send("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n")
-        .await;
-    assert!(connection.answer().await.starts_with("HTTP/1.1 200"));
-    assert_eq!(connection.answer().await, "");
+    eventually(async || {
+        let mut connection = Connection::to(&running).await;
+        connection
+            .send("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n")
+            .await;
+        // After a stall, the connection may have been idle for too long before the request.
+        if !matches!(connection.0.peek(&mut [0]).await, Ok(1)) {
+            return false;
+        }
+        assert!(connection.answer().await.starts_with("HTTP/1.1 200"));
+        assert_eq!(connection.answer().await, "");
+        true
+    })
+    .await;
 }

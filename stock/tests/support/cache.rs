@@ -14,7 +14,7 @@ use stock::repository::{BoxFuture, Level, Read, RowLock, StockRepository};
 use stock::request::{Change, Request};
 use stock::store::Store;
 use stock::unit_of_work::Answer;
-use testkit::{Mode, Proxy, RedisServer, Reply, eventually};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 use tokio::sync::Semaphore;
 
 use crate::support::backends::Backend;
@@ -114,7 +114,7 @@ impl Instance {
     /// An instance that already gets messages from the others.
     pub(crate) async fn connected(backend: &Backend, redis: &RedisServer) -> Self {
         let instance = Self::new(backend, &settings(redis));
-        instance.hears().await;
+        assert!(instance.cached.connected(PATIENCE).await);
         instance
     }
 

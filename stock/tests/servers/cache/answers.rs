@@ -7,7 +7,7 @@ use stock::request::{Change, Request};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, settings};
+use crate::support::cache::Instance;
 use crate::support::records::{fresh_order, lock, make, quantity};
 use crate::support::service::Running;
 
@@ -119,8 +119,7 @@ async fn a_service_reads_nothing_older_than_its_lists_and_logs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sold_out_article_stays_in_the_cache_while_buyers_are_refused() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
-    let instance = Instance::new(&backend, &settings(&redis));
-    instance.hears().await;
+    let instance = Instance::connected(&backend, &redis).await;
     let key = make(&instance.cached, 0).await;
     let is_cached = async || {
         instance.read(key).await;

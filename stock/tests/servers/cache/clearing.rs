@@ -20,6 +20,9 @@ async fn after_a_restore_clearing_forgets_newer_versions() {
     first.lock(key).await;
     eventually(|| async { second.read(key).await.record.version == 2 }).await;
 
+    for instance in [&first, &second] {
+        assert!(instance.cached.flush(PATIENCE).await);
+    }
     // Restores the earlier state of the database.
     let variant = key.variant_id;
     backend

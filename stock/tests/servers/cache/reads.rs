@@ -8,7 +8,7 @@ use stock::cache::Warmed;
 use stock::operation::{Id, Operation};
 use stock::repository::{Level, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use testkit::{RedisServer, Reply, eventually};
+use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::cache::{Instance, hash, name, reads, settings, version_in};
@@ -150,7 +150,9 @@ async fn another_environment_on_the_same_redis_does_not_empty_the_cache() {
         Instance::new(&staging, &other),
         Instance::new(&staging, &other),
     );
-    tokio::join!(first.hears(), writer.hears(), reader.hears());
+    for instance in [&first, &writer, &reader] {
+        assert!(instance.cached.connected(PATIENCE).await);
+    }
     let key = make(&first.cached, 10).await;
     staging
         .store

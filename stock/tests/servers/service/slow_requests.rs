@@ -86,7 +86,8 @@ async fn a_slow_order_is_logged_when_its_client_gives_up() {
     let gate = shop.gate("44-cart").await;
     let patience = async {
         shop.until_at_gate().await;
-        tokio::time::sleep(LONG).await;
+        // The request has begun, and counts as slow after two seconds.
+        tokio::time::sleep(Duration::from_secs(3)).await;
     };
     tokio::select! {
         response = order(&instance, &["TEE"]) => panic!("{response:?}"),

@@ -53,7 +53,7 @@ async fn a_head_has_room_for_a_thousand_ids_and_no_more_than_32_kib() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_that_does_not_come_is_not_waited_for() {
-    let running = Running::with(|service| service.request_timeout = Duration::from_secs(3)).await;
+    let running = Running::with(|service| service.request_timeout = Duration::from_secs(1)).await;
     let mut stream = TcpStream::connect(running.service.as_ref().unwrap().address())
         .await
         .unwrap();

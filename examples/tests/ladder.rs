@@ -10,7 +10,7 @@
 mod ladder;
 
 #[tokio::test]
-async fn every_flaw_shows_every_time_and_is_fixed_by_the_next_rung() {
+async fn each_flawed_lock_in_the_ladder_example_always_fails_and_its_fix_never_does() {
     let ladder = ladder::climb().await.unwrap();
     let rungs: Vec<_> = ladder.rows.iter().map(|row| row.rung).collect();
     assert_eq!(

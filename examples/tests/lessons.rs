@@ -21,7 +21,7 @@ use std::time::Duration;
 use redlock::LossReason;
 
 #[tokio::test]
-async fn a_long_job_outlives_its_lease_and_a_lost_one_is_dropped() {
+async fn the_long_job_example_renews_its_lease_and_stops_when_the_lock_is_lost() {
     let shown = long_job::lesson().await.unwrap();
     assert!(shown.took >= Duration::from_secs(4), "{shown:?}");
     assert!(matches!(shown.lost, LossReason::Deadline), "{shown:?}");
@@ -41,7 +41,7 @@ async fn locks_on_a_cluster_use_every_shard_and_leave_only_counters() {
 }
 
 #[tokio::test]
-async fn several_resources_are_locked_in_any_order_all_or_none() {
+async fn the_multi_resource_example_locks_all_or_none_in_any_order() {
     let shown = several::lesson().await.unwrap();
     assert_eq!(
         shown,
@@ -53,7 +53,7 @@ async fn several_resources_are_locked_in_any_order_all_or_none() {
 }
 
 #[tokio::test]
-async fn a_late_holder_cannot_write_to_its_own_server_and_a_named_one() {
+async fn the_fenced_write_example_rejects_the_write_of_a_stale_lock_holder() {
     let expected = fenced_write::Shown {
         newer: true,
         older: false,

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_tokio_clock_is_the_paused_one() {
+    async fn the_tokio_lease_clock_follows_tokios_paused_time() {
         let clock = Clock::tokio();
         let (first, day) = (clock.now(), clock.unix_micros());
         tokio::time::advance(Duration::from_secs(3)).await;

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_keeps_the_newest_values_and_stays_bounded() {
+    fn the_key_cache_keeps_the_newest_values_within_its_size_limit() {
         let cache = KeyCache::default();
         for number in 0..100_000 {
             cache.update(&number.to_string(), |_| Some(number));
@@ -77,14 +77,14 @@ mod tests {
     }
 
     #[test]
-    fn a_value_does_not_spread_to_other_keys() {
+    fn the_key_cache_never_returns_the_value_of_another_key() {
         let cache = KeyCache::default();
         (0..1_000).for_each(|key| cache.update(&format!("set {key}"), |_| Some(u64::MAX)));
         assert!((0..1_000).all(|key| cache.get(&format!("other {key}")).is_none()));
     }
 
     #[test]
-    fn an_update_sees_the_old_value() {
+    fn a_key_cache_update_receives_the_old_value() {
         let cache = KeyCache::default();
         cache.update("key", |old| old.or(Some(1)));
         cache.update("key", |old| old.map(|old| old + 1));

@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_definition_is_sound() {
+    fn the_cli_definition_passes_the_debug_assertions_of_clap() {
         Cli::command().debug_assert();
     }
 

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn work_that_was_begun_and_dropped_is_finished() {
+    async fn a_started_finish_on_drop_future_completes_after_it_is_dropped() {
         let (start, started) = oneshot::channel();
         let (finish, finished) = oneshot::channel();
         let work = FinishOnDrop::new(async { finish.send(started.await.unwrap()) });

@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_page_of_the_archive_has_a_dead_link() {
+    fn no_page_of_the_release_archive_has_a_dead_link() {
         let contents = tempfile::tempdir().unwrap();
         copy_manual(contents.path()).unwrap();
         let mut pages = files(".md");
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn only_links_to_missing_files_become_words() {
+    fn only_links_to_files_missing_from_the_archive_become_plain_text() {
         let unlink = |page| unlink_missing(page, |file| file == "packed.md");
         let alive = "[a](packed.md#b), ![c\nd](packed.md), [e](#f), [g](https://example.org) [h]";
         assert_eq!(unlink(alive), alive);

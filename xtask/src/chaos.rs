@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_report_says_is_what_the_program_is_told() {
+    fn xtask_chaos_passes_its_options_on_to_the_chaos_program() {
         let said = arguments(
             "chaos --scenario lock-slow --seed 7 --minutes 0.5 --bug validity-from-reply",
         )
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn to_say_nothing_is_an_error() {
+    fn xtask_chaos_rejects_a_missing_scenario_or_an_invalid_seed() {
         assert_eq!(
             arguments("chaos"),
             Err(clap::error::ErrorKind::MissingRequiredArgument)

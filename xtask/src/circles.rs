@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_circle_is_found_through_children_macros_and_names_of_the_parent() {
+    fn an_import_cycle_is_found_through_submodules_macros_and_parent_imports() {
         let mut modules = [
             ("top", "use self::a::A; pub struct Shared;"),
             ("top::a", "use super::{Shared, b::{self, B}};"),

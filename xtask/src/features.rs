@@ -69,7 +69,7 @@ mod tests {
 
     /// `examples/shop` uses `stock` without its default features.
     #[test]
-    fn a_program_without_the_service_builds_none_of_its_crates() {
+    fn stock_without_its_service_feature_builds_no_service_dependencies() {
         let mut tree = cargo(&["tree", "-p", "shop", "--edges=no-dev", "--prefix=none"]);
         let output = tree.output().unwrap();
         assert!(output.status.success(), "{output:?}");

@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_imports_from_its_own_layer_and_lower_ones_only() {
+    fn the_layer_check_allows_imports_only_from_the_same_or_a_lower_layer() {
         for allowed in [
             "use crate::beside::A;",
             "use crate::{bottom::{top, B}, middle};",

@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_needs_only_the_programs_of_its_place() {
+    fn xtask_derives_the_programs_that_a_test_needs_from_its_module_path() {
         for (line, expected) in [
             ("redlock protocol::tally::tests::a", ""),
             ("redlock::redlock-tests standalone::settings::a", ""),

@@ -48,7 +48,7 @@ const RUN_OPTIONS: [&str; 12] = [
 pub(crate) struct Test {
     /// Such as `redlock::redlock-tests`, or `redlock` for the library.
     binary: String,
-    /// The modules and the function, such as `servers::cli::run::a_long_wait_is_explained`.
+    /// The modules and the function, such as `servers::cli::run::run_prints_the_holder_or_the_unavailable_nodes_during_a_long_wait`.
     name: String,
 }
 
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_of_a_run_do_not_reach_the_list() {
+    fn options_only_for_nextest_run_are_not_passed_to_nextest_list() {
         let line = "-j 3 fencing --no-capture -j2 --retries=1 --test stock-tests";
         let arguments: Vec<_> = line.split(' ').map(str::to_owned).collect();
         assert_eq!(choosing(&arguments), ["fencing", "--test", "stock-tests"]);

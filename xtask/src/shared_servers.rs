@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_is_started_if_several_tests_can_share_it() {
+    fn a_shared_sql_server_is_started_only_if_several_stock_tests_use_it() {
         for (binary, names, expected) in [
             ("stock::stock-tests", "standalone::a standalone::b", ""),
             ("stock::stock-tests", "servers::a containers::b", ""),

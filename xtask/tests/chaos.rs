@@ -32,7 +32,7 @@ fn xtask(args: &[&str], status: u8) -> Output {
 }
 
 #[test]
-fn the_list_is_the_programs() {
+fn xtask_chaos_list_runs_the_list_command_of_the_chaos_program() {
     let output = xtask(&["chaos", "--list"], 0);
     assert_eq!(
         String::from_utf8_lossy(&output.stdout),
@@ -42,7 +42,7 @@ fn the_list_is_the_programs() {
 }
 
 #[test]
-fn it_ends_as_the_program_ends() {
+fn xtask_chaos_exits_with_the_status_of_the_chaos_program() {
     for status in [1, 2] {
         assert_eq!(
             xtask(&["chaos", "--list"], status).status.code(),

@@ -71,7 +71,7 @@ const NAMED_BY_RELEASES: [(&str, &str); 5] = [
 ];
 
 #[test]
-fn pages_that_releases_name_still_have_what_they_promise() {
+fn pages_that_released_versions_link_to_keep_their_sections() {
     for (path, wanted) in NAMED_BY_RELEASES {
         let page = Document::read(path);
         assert!(page.text.contains(wanted), "{path} lacks {wanted:?}");

@@ -5,7 +5,7 @@ use std::process::Command;
 use testkit::RedisServer;
 
 #[tokio::test]
-async fn it_locks_tries_shares_and_leaves_no_key() {
+async fn the_blocking_example_takes_write_and_read_locks_and_leaves_no_key() {
     let server = RedisServer::start().await.unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_blocking-locks"));
     let output = program.env("REDLOCK_NODES", server.url()).output().unwrap();

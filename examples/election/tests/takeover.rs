@@ -86,7 +86,7 @@ async fn said(lines: &mut UnboundedReceiver<(&'static str, String)>, start: &str
 }
 
 #[tokio::test]
-async fn a_leader_campaigns_again_after_a_loss_and_an_outage_is_unknown() {
+async fn a_deposed_leader_campaigns_again_and_an_outage_reports_the_leader_as_unknown() {
     let server = RedisServer::start().await.unwrap();
     let (sender, mut lines) = unbounded_channel();
     let _candidate = start("ada", &server.url(), sender.clone());

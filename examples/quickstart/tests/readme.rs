@@ -6,7 +6,7 @@ use testkit::RedisServer;
 use testkit::documents::Document;
 
 #[tokio::test]
-async fn it_runs_on_a_new_server() {
+async fn the_quickstart_example_acquires_a_lock_on_a_freshly_started_redis() {
     let server = RedisServer::start().await.unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_quickstart"));
     let output = program.env("REDLOCK_NODES", server.url()).output().unwrap();
@@ -18,7 +18,7 @@ async fn it_runs_on_a_new_server() {
 }
 
 #[test]
-fn the_readme_shows_this_program_and_its_dependencies() {
+fn the_redlock_readme_shows_the_quickstart_example_and_its_dependencies() {
     let readme = Document::read("redlock/README.md");
     let shown = |language| readme.in_language(language).next().unwrap().text.as_str();
     let program = shown("rust,no_run").replace(r#""redis://localhost""#, "nodes()");
@@ -34,7 +34,7 @@ fn the_readme_shows_this_program_and_its_dependencies() {
 }
 
 #[test]
-fn the_front_page_shows_lines_of_this_program() {
+fn the_root_readme_shows_code_from_the_quickstart_example() {
     let readme = Document::read("README.md");
     let shown = &readme.in_language("rust").next().unwrap().text;
     let shown = shown.replace(r#""redis://localhost""#, "nodes()");
@@ -44,7 +44,7 @@ fn the_front_page_shows_lines_of_this_program() {
 }
 
 #[test]
-fn the_front_page_shows_the_same_dependencies() {
+fn the_root_readme_and_the_redlock_readme_show_the_same_dependencies() {
     let [front, package] = ["README.md", "redlock/README.md"].map(|path| {
         let readme = Document::read(path);
         let block = readme.in_language("toml").next().unwrap();

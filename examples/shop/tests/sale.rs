@@ -3,7 +3,7 @@
 use std::process::Command;
 
 #[test]
-fn ten_shirts_go_to_ten_buyers_and_one_comes_back() {
+fn the_shop_example_accepts_ten_of_twenty_orders_and_prints_the_stock_left() {
     let output = Command::new(env!("CARGO_BIN_EXE_shop")).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_eq!(

@@ -9,7 +9,7 @@ fn tour() -> String {
 }
 
 #[test]
-fn the_readme_shows_the_output() {
+fn the_readme_shows_the_current_output_of_the_tour_example() {
     let readme = include_str!("../../../README.md");
     let (_, rest) = readme.split_once("$ cargo run -p tour\n").unwrap();
     let (shown, _) = rest.split_once("```").unwrap();
@@ -18,7 +18,7 @@ fn the_readme_shows_the_output() {
 }
 
 #[test]
-fn the_output_fits_80_columns_and_24_lines_with_the_command_and_the_next_prompt() {
+fn the_output_of_the_tour_example_fits_an_80_by_24_terminal() {
     let printed = tour();
     assert!(printed.lines().count() + 2 <= 24, "{printed}");
     for line in printed.lines() {

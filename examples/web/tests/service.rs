@@ -72,7 +72,7 @@ impl Service {
 }
 
 #[tokio::test]
-async fn a_free_order_gets_200_a_busy_one_409_and_an_outage_503() {
+async fn the_web_example_returns_200_if_free_409_if_locked_and_503_in_an_outage() {
     let server = RedisServer::start().await.unwrap();
     let service = Service::start(&server).await;
     let paid = service.send("POST /orders/1/pay").await;
@@ -98,7 +98,7 @@ async fn a_free_order_gets_200_a_busy_one_409_and_an_outage_503() {
 }
 
 #[tokio::test]
-async fn sigterm_lets_a_request_finish_and_leaves_no_key() {
+async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks() {
     let server = RedisServer::start().await.unwrap();
     let service = Service::start(&server).await;
     let exists = async |key| !server.keys(key).await.is_empty();

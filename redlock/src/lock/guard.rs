@@ -234,7 +234,7 @@ mod tests {
     use crate::{Redlock, SimNode};
 
     #[tokio::test(start_paused = true)]
-    async fn nothing_stays_of_a_lease_that_expired() {
+    async fn releasing_an_expired_guard_fails_and_leaves_no_entry_in_the_waiter_queue() {
         let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
         let guard = redlock.lock("job").renew(false).await.unwrap();
         let shared = Arc::clone(&guard.shared);

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_may_be_five_seconds_ahead_of_the_node_and_any_time_behind() {
+    async fn a_client_clock_is_trusted_unless_over_five_seconds_ahead_of_the_node() {
         let clock = Clock::replayed();
         let node = NodeTime::new(clock.unix_micros(), clock);
         tokio::time::advance(Duration::from_secs(60)).await;

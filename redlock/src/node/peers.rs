@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn duplicates_know_each_other_until_one_moves() {
+    fn urls_with_the_same_run_id_are_duplicates_until_one_reaches_another_server() {
         let peers = peers();
         peers.meet("redis://127.0.0.1:1", &server("a"));
         peers.meet("redis://10.0.0.2:1", &server("b"));
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn services_without_a_run_id_are_no_duplicates() {
+    fn nodes_without_a_run_id_are_not_reported_as_duplicates() {
         let peers = peers();
         peers.meet("redis://10.0.0.1:1", &NodeInfo::default());
         peers.meet("redis://10.0.0.2:1", &NodeInfo::default());
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_lease_that_any_node_knows_decides() {
+    fn the_restart_quarantine_follows_the_largest_max_ttl_on_any_node() {
         let (peers, seconds) = (peers(), |peers: &Peers| {
             peers.quarantine().unwrap().as_secs()
         });

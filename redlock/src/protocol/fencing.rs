@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_ends_with_its_tokens() {
+    fn a_reserved_token_range_yields_no_token_past_its_end() {
         let now = Clock::System.now();
         let range = TokenRange::new(token(10), now, false);
         assert_eq!(range.next(token(8), now), Some(token(9)));
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_ends_with_its_time_and_sooner_if_others_wait() {
+    fn a_reserved_token_range_expires_and_does_so_sooner_under_contention() {
         let now = Clock::System.now();
         for (is_contended, limit) in [(false, KEEP_ALONE), (true, KEEP_CONTENDED)] {
             let range = TokenRange::new(token(10), now, is_contended);
@@ -271,14 +271,14 @@ mod tests {
     }
 
     #[test]
-    fn counters_share_the_slot_of_their_lock() {
+    fn a_fencing_counter_key_has_the_hash_slot_of_its_lock() {
         assert_eq!(counter_key("order:42"), "redlock:fence:{order:42}");
         assert_eq!(counter_key("user:{7}"), "redlock:fence:user:{7}");
         assert_eq!(counter_key("{}x"), "redlock:fence:{{}x}");
     }
 
     #[test]
-    fn a_grant_is_above_the_counter_and_at_least_the_proposal() {
+    fn a_granted_token_is_above_the_counter_and_at_least_the_proposed_token() {
         assert_eq!(granted(None, token(7), 1), Some(token(7)));
         assert_eq!(granted(Some(token(3)), token(7), 1), Some(token(7)));
         assert_eq!(granted(Some(token(7)), token(7), 1), Some(token(8)));
@@ -287,20 +287,20 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_range_is_above_the_counter() {
+    fn every_token_of_a_granted_range_is_above_the_fencing_counter() {
         assert_eq!(granted(Some(token(3)), token(7), 4), Some(token(7)));
         assert_eq!(granted(Some(token(4)), token(7), 4), Some(token(8)));
         assert_eq!(granted(Some(token(MAX_TOKEN - 3)), token(7), 4), None);
     }
 
     #[test]
-    fn tokens_end_below_two_to_the_fifty_third() {
+    fn fencing_tokens_stay_below_two_to_the_power_of_53() {
         assert_eq!(FencingToken::new(1 << 53), None);
         assert_eq!(i64::from(token(MAX_TOKEN)), (1 << 53) - 1);
     }
 
     #[test]
-    fn a_quorum_that_agrees_needs_no_write_back() {
+    fn a_fencing_token_is_written_back_only_if_no_quorum_has_granted_it() {
         let settle = |numbers: &[u64]| Settlement::of(numbers.iter().map(|n| token(*n))).unwrap();
         assert!(!settle(&[5, 5, 5]).needs_write_back(3));
         assert!(settle(&[5, 5, 6]).needs_write_back(3));

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn writers_follow_writers_and_readers_join_readers() {
+    fn a_lease_is_handed_over_only_from_writer_to_writer_or_reader_to_reader() {
         let now = Clock::System.now();
         for (held, wanted, expected) in [
             (Access::Exclusive, Access::Exclusive, Some(8)),

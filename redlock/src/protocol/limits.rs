@@ -192,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn a_ten_second_lease_loses_its_round_and_its_drift() {
+    fn lease_validity_is_the_ttl_minus_acquisition_time_and_clock_drift() {
         let left = limits(0.01).validity(Duration::from_secs(10), Duration::from_millis(8));
         assert_eq!(left, Some(Duration::from_millis(10_000 - 8 - 100 - 2)));
     }
 
     #[test]
-    fn nothing_is_left_of_a_ttl_that_drift_uses_up() {
+    fn a_ttl_below_the_clock_drift_allowance_gives_no_validity() {
         assert_eq!(
             limits(0.01).validity(Duration::from_millis(2), Duration::ZERO),
             None

@@ -124,25 +124,25 @@ mod tests {
     }
 
     #[test]
-    fn quorums() {
+    fn a_quorum_is_a_strict_majority_of_the_nodes() {
         assert_eq!([1, 2, 3, 4, 5].map(quorum), [1, 2, 2, 3, 3]);
     }
 
     #[test]
-    fn half_of_an_even_number_decides_the_round() {
+    fn a_quorum_vote_is_lost_once_half_of_an_even_number_of_nodes_fail() {
         assert_eq!(tally(4, 2, 0, 2).outcome(), Outcome::Lost);
         assert_eq!(tally(4, 2, 0, 1).outcome(), Outcome::Pending);
     }
 
     #[test]
-    fn a_round_is_lost_before_the_slowest_node_has_responded() {
+    fn a_quorum_vote_is_lost_as_soon_as_a_majority_is_impossible() {
         assert_eq!(tally(5, 0, 0, 3).outcome(), Outcome::Lost);
         assert_eq!(tally(5, 2, 1, 2).outcome(), Outcome::Lost);
         assert_eq!(tally(5, 2, 0, 2).outcome(), Outcome::Pending);
     }
 
     #[test]
-    fn every_complete_round_is_decided_and_no_decision_is_taken_back() {
+    fn a_complete_quorum_vote_is_decided_and_later_votes_never_change_a_decision() {
         for nodes in 1..=7 {
             for yes in 0..=nodes {
                 for no in 0..=nodes - yes {

@@ -387,28 +387,28 @@ mod tests {
     }
 
     #[test]
-    fn joined_names_cannot_be_confused() {
+    fn lock_name_lists_with_the_same_concatenation_get_different_keys() {
         let one = Resource::from(["ab", "c"]).keys("").unwrap();
         let other = Resource::from(["a", "bc"]).keys("").unwrap();
         assert_ne!(one, other);
     }
 
     #[test]
-    fn a_huge_name_is_rejected_and_shortened() {
+    fn an_oversized_lock_name_is_rejected_and_truncated_for_display() {
         let message = rejection("é".repeat(5 << 20), "");
         assert!(message.contains("10485760 bytes"), "{message}");
         assert!(shorten(&"é".repeat(5 << 20)).len() < 100);
     }
 
     #[test]
-    fn empty_names_and_empty_lists_are_rejected() {
+    fn an_empty_lock_name_or_an_empty_list_of_names_is_rejected() {
         assert!(rejection("", "").contains("0 bytes"));
         assert!(rejection(Vec::<String>::new(), "").contains("at least one name"));
         assert!(rejection(["a", ""], "").contains("0 bytes"));
     }
 
     #[test]
-    fn keys_of_the_crate_itself_are_rejected_prefix_included() {
+    fn a_lock_name_that_collides_with_an_internal_key_is_rejected() {
         for own in ["fence:{x}", "wanted:x", "max_ttl"] {
             assert!(
                 rejection(format!("redlock:{own}"), "").contains("fencing tokens"),
@@ -424,14 +424,14 @@ mod tests {
     }
 
     #[test]
-    fn owner_values_are_printable_and_start_with_the_owner() {
+    fn a_lock_value_is_printable_and_starts_with_its_owner() {
         let value = owner_value("host:7", [0xff; 20]);
         assert_eq!(value, format!("host:7:{}8", "_".repeat(26)));
         assert!(owner_value("ip-10-0-0-1:1234", [0; 20]).len() <= 44);
     }
 
     #[test]
-    fn the_owner_is_found_in_a_value_and_foreign_values_are_shown_whole() {
+    fn the_owner_is_parsed_from_a_lock_value_and_a_foreign_value_is_shown_as_is() {
         let owner = |value: &str| owner_of(value.as_bytes());
         assert_eq!(owner(&owner_value("host:7", [0xff; 20])), "host:7");
         assert_eq!(

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_young_server_waits_for_the_rest() {
+    fn a_recently_started_server_is_quarantined_for_the_period_minus_its_uptime() {
         let now = Clock::System.now();
         assert_eq!(left(&mut Quarantine::default(), up("a", 0), now), Some(11));
         assert_eq!(left(&mut Quarantine::default(), up("a", 4), now), Some(7));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_connection_to_the_same_server_does_not_start_anew() {
+    fn reconnecting_to_the_same_server_does_not_restart_its_quarantine() {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn another_server_waits_in_full_however_old_it_says_it_is() {
+    fn a_server_with_a_new_run_id_gets_the_full_quarantine_whatever_its_uptime() {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fresh_promotion_counts_like_a_fresh_start_also_of_a_known_server() {
+    fn a_recently_promoted_replica_is_quarantined_like_a_restarted_server() {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn no_later_response_shortens_the_wait() {
+    fn a_later_info_response_never_shortens_a_restart_quarantine() {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_needs_a_last_report_that_may_tell_of_longer_leases() {
+    fn a_restart_quarantine_ends_only_after_a_final_check_for_a_longer_max_ttl() {
         let (now, end) = (Clock::System.now(), Clock::System.now().after(LENGTH));
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_that_differ_cost_twice_the_difference() {
+    fn clock_skew_extends_the_restart_quarantine_by_twice_the_skew() {
         let now = Clock::System.now();
         let off = |seconds| Start {
             clock_difference: second(2),
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_service_without_a_run_id_is_recognised_by_its_uptime() {
+    fn the_restart_of_a_server_without_a_run_id_is_detected_by_its_uptime() {
         let now = Clock::System.now();
         let up = |seconds| Start {
             run_id: None,
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_uptime_a_node_votes_at_once() {
+    fn a_node_that_reports_no_uptime_is_not_quarantined() {
         let now = Clock::System.now();
         let silent = Start {
             run_id: None,

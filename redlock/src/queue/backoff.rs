@@ -112,7 +112,7 @@ mod tests {
     use crate::clock::Clock;
 
     #[test]
-    fn pauses_grow_differ_and_stay_in_bounds() {
+    fn retry_backoff_grows_with_jitter_and_stays_within_its_bounds() {
         let now = Clock::System.now();
         for (notices, longest) in [
             (Notices::Expected, LONGEST),
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_about_to_end_is_not_slept_over() {
+    fn retry_backoff_is_cut_short_when_the_holders_lease_is_about_to_expire() {
         let (mut backoff, now) = (Backoff::default(), Clock::System.now());
         let free_in = Some(Duration::from_millis(1));
         for _ in 0..50 {

@@ -69,7 +69,7 @@ mod tests {
     use crate::clock::Clock;
 
     #[test]
-    fn a_pause_follows_a_long_streak_only_and_outlasts_a_poll() {
+    fn a_process_pauses_for_two_poll_intervals_only_after_holding_a_lock_for_long() {
         let start = Clock::System.now();
         let at = |millis| start.after(Duration::from_millis(millis));
         let (pauses, keys) = (Pauses::default(), ["job".to_owned()]);

@@ -17,17 +17,20 @@ fn manager(urls: &[String]) -> Redlock {
 }
 
 #[tokio::test]
-async fn commands_flags_defaults_and_variables_of_each_release_stay() -> anyhow::Result<()> {
+async fn commands_flags_defaults_and_variables_of_earlier_versions_still_exist()
+-> anyhow::Result<()> {
     Release::check_all(async |release| commands::gone(release, "redlock", program()).await).await
 }
 
 #[tokio::test]
-async fn the_command_answers_as_each_release_did_about_its_keys() -> anyhow::Result<()> {
+async fn the_cli_responds_to_the_keys_of_each_earlier_version_as_that_version_did()
+-> anyhow::Result<()> {
     Release::check_all(async |release| locks::replay(release, program()).await).await
 }
 
 #[tokio::test]
-async fn locks_of_each_release_exclude_and_its_counters_go_on() -> anyhow::Result<()> {
+async fn locks_of_earlier_versions_still_exclude_and_their_tokens_keep_growing()
+-> anyhow::Result<()> {
     Release::check_all(async |release| {
         let node = locks::restore(release).await?;
         let redlock = manager(&[node.url()]);
@@ -42,7 +45,7 @@ async fn locks_of_each_release_exclude_and_its_counters_go_on() -> anyhow::Resul
 }
 
 #[tokio::test]
-async fn readers_of_a_release_keep_writers_out_and_its_waiting_writer_keeps_readers_out()
+async fn readers_and_a_waiting_writer_of_an_earlier_version_still_block_new_clients()
 -> anyhow::Result<()> {
     let node = locks::restore(&Release::named("171aedf")).await?;
     let redlock = manager(&[node.url()]);

@@ -15,7 +15,7 @@ fn assert_shown(path: &str, source: &str) {
 
 /// `examples/quickstart` runs that program.
 #[test]
-fn the_readme_shows_the_program_of_the_front_page() {
+fn the_readme_example_matches_the_example_in_the_crate_docs() {
     let front_page = include_str!("../../src/lib.rs")
         .lines()
         .filter_map(|line| line.strip_prefix("//!"))
@@ -32,7 +32,7 @@ fn the_readme_shows_the_program_of_the_front_page() {
 }
 
 #[test]
-fn the_guide_shows_the_tested_recipes() {
+fn the_code_examples_of_the_guide_match_the_tested_sources() {
     for source in [
         include_str!("../support/recipes/tls.rs"),
         include_str!("../support/recipes/passwords.rs"),
@@ -42,7 +42,7 @@ fn the_guide_shows_the_tested_recipes() {
 }
 
 #[test]
-fn the_comparison_shows_the_tested_programs() {
+fn the_code_examples_of_the_comparison_page_match_the_tested_sources() {
     for source in [
         include_str!("../support/recipes/with_rslock.rs"),
         include_str!("../support/recipes/with_redlock.rs"),

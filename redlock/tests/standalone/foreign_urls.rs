@@ -15,7 +15,7 @@ fn warning(url: &str) -> Option<String> {
 }
 
 #[test]
-fn a_parameter_that_names_another_database_is_rejected_with_both_ways_out() {
+fn a_url_parameter_for_another_database_is_rejected_with_two_suggested_fixes() {
     for (url, kept, form) in [
         ("redis://host?db=5", 0, "`/5`"),
         ("redis://host/?timeout=1&DB=5", 0, "`/5`"),
@@ -32,7 +32,7 @@ fn a_parameter_that_names_another_database_is_rejected_with_both_ways_out() {
 }
 
 #[test]
-fn a_parameter_that_asks_for_tls_is_rejected_with_the_right_scheme() {
+fn a_url_parameter_for_tls_is_rejected_with_a_hint_to_use_rediss() {
     for parameter in ["ssl=true", "ssl=True", "ssl=1", "SSL=yes", "tls=true"] {
         let error = rejection(&format!("redis://:secret@host:7000?{parameter}"));
         assert!(error.contains("write rediss://host:7000"), "{error}");
@@ -56,7 +56,7 @@ fn parameters_that_agree_with_the_url_get_no_warning() {
 }
 
 #[test]
-fn other_parameters_are_accepted_with_a_warning_that_names_them() {
+fn unknown_url_parameters_are_accepted_with_a_warning_that_names_them() {
     for (url, words) in [
         (
             "redis://host?socket_timeout=5&family=6",
@@ -79,7 +79,7 @@ fn other_parameters_are_accepted_with_a_warning_that_names_them() {
 }
 
 #[test]
-fn the_log_warns_once_of_an_ignored_parameter() {
+fn an_ignored_url_parameter_is_logged_once_as_a_warning() {
     logs::keep();
     let builder = unguarded().nodes(["redis://ignored.invalid?socket_timeout=5"]);
     builder.build().unwrap();
@@ -91,7 +91,7 @@ fn the_log_warns_once_of_an_ignored_parameter() {
 }
 
 #[test]
-fn the_forms_of_other_clients_are_rejected_with_ours() {
+fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
     const SENTINEL: &str = "write redis+sentinel://[user:password@]host";
     const CLUSTER: &str = "write redis+cluster://[user:password@]host";
     for (url, ours) in [
@@ -111,7 +111,7 @@ fn the_forms_of_other_clients_are_rejected_with_ours() {
 }
 
 #[test]
-fn no_message_about_a_foreign_url_shows_a_password() {
+fn messages_about_urls_of_other_clients_never_show_the_password() {
     for mark in ["", "&", "&a=", "=", ";", ",", "#", "@", "/", "?", "%"] {
         let password = ENDS.join(mark) + "=1";
         for template in [
@@ -140,7 +140,7 @@ fn no_message_about_a_foreign_url_shows_a_password() {
 }
 
 #[tokio::test]
-async fn the_command_rejects_a_misleading_parameter_as_a_usage_error() {
+async fn redlock_run_rejects_a_db_or_ssl_url_parameter_as_a_usage_error() {
     for (parameter, words) in [("db=5", "`/5`"), ("ssl=true", "rediss://127.0.0.1:1")] {
         let url = format!("redis://:{}@127.0.0.1:1?{parameter}", ENDS.concat());
         let said = printed(&["run", "job", "--", "true"], Some(&url), &[64]).await;

@@ -7,7 +7,7 @@ use redlock::{Claim, KeyState, NodeError, NodeInfo, Reply, Request, Responder, R
 use redlock::{Guard, Redlock, Resource, SimNode};
 
 #[tokio::test(start_paused = true)]
-async fn former_names_give_the_values_of_the_present_ones() {
+async fn deprecated_api_names_return_the_same_values_as_their_replacements() {
     let nodes = ["a", "b", "c"].map(SimNode::new);
     nodes[2].stop();
     let builder = nodes

@@ -15,7 +15,7 @@ fn refusal(builder: Builder) -> ConfigError {
 }
 
 #[test]
-fn no_nodes() {
+fn a_builder_without_nodes_is_rejected() {
     assert_eq!(refusal(Redlock::builder()), ConfigError::NoNodes);
     assert_eq!(
         refusal(Redlock::builder().nodes(Vec::<String>::new())),
@@ -24,7 +24,7 @@ fn no_nodes() {
 }
 
 #[test]
-fn the_same_server_twice_names_both_also_with_different_users() {
+fn a_duplicate_node_is_rejected_even_with_a_different_user() {
     let twice = [
         "redis://10.0.0.1:7000",
         "redis://10.0.0.2",
@@ -49,7 +49,7 @@ fn the_same_server_twice_names_both_also_with_different_users() {
 }
 
 #[test]
-fn unreadable_urls_are_named_without_password() {
+fn the_error_for_an_invalid_url_shows_the_url_without_its_password() {
     let error = refusal(Redlock::builder().nodes(["redis://me:s3cret@host:port"]));
     assert!(matches!(&error, ConfigError::InvalidUrl { url, .. } if url.contains("host:port")));
     assert!(
@@ -59,7 +59,7 @@ fn unreadable_urls_are_named_without_password() {
 }
 
 #[test]
-fn ttls() {
+fn an_invalid_ttl_or_max_ttl_is_rejected_by_the_builder() {
     let zero = refusal(one().ttl(Duration::ZERO));
     let problem = TtlProblem::NotAboveDrift { drift: millis(2) };
     assert_eq!(
@@ -79,7 +79,7 @@ fn ttls() {
 }
 
 #[tokio::test]
-async fn a_longer_ttl_than_ten_seconds_needs_a_setting_that_the_error_names() {
+async fn the_error_for_a_ttl_above_the_default_limit_names_max_ttl() {
     let error = refusal(one().ttl(60 * SECOND)).to_string();
     assert!(error.contains("Builder::max_ttl"), "{error}");
     let error = one()
@@ -102,7 +102,7 @@ async fn a_longer_ttl_than_ten_seconds_needs_a_setting_that_the_error_names() {
 }
 
 #[test]
-fn the_rest() {
+fn an_invalid_drift_factor_timeout_max_hold_owner_or_key_prefix_is_rejected() {
     for factor in [-0.1, 0.6, f64::NAN, f64::INFINITY] {
         let error = refusal(one().drift_factor(factor));
         assert!(
@@ -133,7 +133,7 @@ fn the_rest() {
 }
 
 #[test]
-fn building_needs_no_runtime_and_no_node() {
+fn a_manager_builds_without_a_runtime_or_a_reachable_node() {
     let redlock = Redlock::builder()
         .nodes(["redis://me:s3cret@192.0.2.1:1"])
         .build()
@@ -142,7 +142,7 @@ fn building_needs_no_runtime_and_no_node() {
 }
 
 #[tokio::test]
-async fn keys_of_the_crate_cannot_be_locked() {
+async fn reserved_internal_keys_cannot_be_locked() {
     let redlock = Redlock::builder()
         .node(redlock::SimNode::new("one"))
         .build()
@@ -176,7 +176,7 @@ fn a_whole_cluster_needs_the_restart_guard_to_be_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_longest_times_end_no_task_of_the_manager() {
+async fn duration_max_in_the_settings_crashes_no_task_of_the_manager() {
     let never = Duration::MAX;
     let node = SimNode::new("a").over(redlock::SimNetwork::new(), 1);
     let builder = Redlock::builder().node(node).node_timeout(never);

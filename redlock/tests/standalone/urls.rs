@@ -7,7 +7,7 @@ use crate::support::secrets::ENDS;
 use crate::support::unguarded;
 
 #[test]
-fn each_url_of_a_list_is_one_node_and_is_named_without_its_login() {
+fn each_url_of_a_list_becomes_one_node_whose_name_omits_the_credentials() {
     let list = "redis+cluster://me:p,w@a,b:7000, [::1]/0,\
         REDISS+Sentinel://:pw@c,d:1/Locks/2?sentinel_password=p,w#insecure,redis://e";
     let redlock = unguarded().nodes([list]).build().unwrap();
@@ -34,7 +34,7 @@ fn only_a_cluster_needs_the_restart_guard_to_be_off() {
 }
 
 #[test]
-fn a_mistake_is_named_with_the_right_form() {
+fn an_invalid_cluster_or_sentinel_url_is_rejected_with_the_expected_format() {
     for (url, mistake) in [
         ("cluster://", "host number 1"),
         ("cluster://a,,b", "host number 2"),
@@ -77,7 +77,7 @@ fn a_mistake_is_named_with_the_right_form() {
 
 /// Each pair of marks stands inside the password.
 #[test]
-fn no_part_of_a_password_is_shown_wherever_it_stands() {
+fn a_password_anywhere_in_a_cluster_or_sentinel_url_is_never_shown() {
     let marks = "/?#@%:,;=&+ []";
     let pairs = marks
         .chars()

@@ -36,7 +36,7 @@ async fn run_with(rustls: &str, server: &TlsServer) -> Output {
 
 #[tokio::test]
 #[ignore = "builds the default provider of rustls, which takes minutes"]
-async fn a_program_with_its_own_provider_locks_over_tls_and_makes_its_own_client() {
+async fn a_program_with_its_own_rustls_provider_can_lock_over_tls() {
     let server = TlsServer::start().await;
     let output = run_with("'0.23'", &server).await;
     assert_status(&output, 0);

@@ -20,26 +20,26 @@ async fn start() -> RedisServer {
 }
 
 #[tokio::test]
-async fn it_passes_the_tests_of_a_node() {
+async fn redis_6_2_passes_the_node_conformance_suite() {
     keeps_the_rules(&start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn it_answers_like_a_simulated_node() {
+async fn redis_6_2_responds_like_a_simulated_node() {
     compare(start().await).await;
 }
 
 #[tokio::test]
-async fn the_user_of_the_guide_with_each_permission_missing_in_turn() {
+async fn on_redis_6_2_each_missing_acl_permission_has_the_expected_effect() {
     each_rule_of_the_guide(&start().await).await;
 }
 
 #[tokio::test]
-async fn users_who_may_only_read_or_only_use_some_keys() {
+async fn on_redis_6_2_restricted_acl_users_can_lock_or_get_a_permission_error() {
     restricted_users(&start().await).await;
 }
 
 #[tokio::test]
-async fn a_full_server_serves_held_leases_and_says_that_it_is_full() {
+async fn redis_6_2_out_of_memory_serves_held_leases_and_reports_that_it_is_full() {
     serves_held_leases_when_full(&start().await).await;
 }

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_record_never_takes_the_place_of_a_newer_one() {
+    fn the_local_cache_never_replaces_a_record_with_an_older_version() {
         let local = local();
         local.put(record(3), local.stamp());
         local.put(record(2), local.stamp());
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hint_outlives_the_record_it_drops() {
+    fn an_invalidation_keeps_older_versions_out_of_the_local_cache() {
         let local = local();
         let stamp = local.stamp();
         local.put(record(3), stamp);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_before_a_silence_is_not_used_after_it() {
+    fn the_local_cache_drops_records_read_before_a_subscription_outage() {
         let local = local();
         let before = local.stamp();
         local.put(record(3), before);
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn without_hints_records_are_kept_for_a_moment_only() {
+    fn without_invalidation_messages_the_local_cache_keeps_records_only_briefly() {
         let settings = Settings {
             blind: Duration::ZERO,
             ..Settings::default()
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cleared_cache_takes_older_versions() {
+    fn a_cleared_local_cache_accepts_older_record_versions() {
         let local = local();
         let before = local.stamp();
         local.put(record(9), before);
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_the_database_lacks_is_forgotten_although_the_record_is_read() {
+    fn the_minimum_version_in_the_local_cache_expires_despite_constant_reads() {
         let local = Local::new(&Settings {
             ttl: Duration::from_millis(200),
             ..Settings::default()
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_doubtful_record_is_read_again() {
+    fn the_local_cache_forgets_a_record_but_keeps_its_minimum_version() {
         let local = local();
         local.put(record(3), local.stamp());
         local.forget(key());

@@ -109,7 +109,7 @@ mod tests {
     use crate::domain::levels::StockLevels;
 
     #[tokio::test]
-    async fn a_commit_during_a_removal_is_followed_by_another_removal() {
+    async fn a_commit_during_a_redis_cache_removal_queues_another_removal() {
         let pending = PendingWrites::new(Duration::from_secs(60));
         let key = StockKey::new(1, 0).unwrap();
         pending.add(key, None);

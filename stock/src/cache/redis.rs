@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_plain_until_the_first_clearing() {
+    fn redis_cache_keys_include_the_generation_only_after_the_first_clear() {
         let stock = StockKey::new(42, 7).unwrap();
         assert_eq!(name(0, stock), "product_stock:42:7");
         assert_eq!(name(3, stock), "product_stock:g3:42:7");

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_caller_that_goes_away_leaves_the_read_to_the_next() {
+    async fn a_waiting_caller_takes_over_a_cancelled_single_flight_read() {
         let (single_flight, key) = (SingleFlight::default(), StockKey::new(1, 0).unwrap());
         let mut first = Box::pin(single_flight.join(key, std::future::pending()));
         let mut second =

@@ -298,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_dates_times_and_ages() {
+    fn the_prune_cutoff_is_parsed_from_a_date_a_timestamp_or_an_age() {
         let since = |text| {
             moment(text)
                 .unwrap()

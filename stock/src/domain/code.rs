@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_written_as_they_are_read() {
+    fn every_error_code_serializes_to_its_name() {
         for &code in Code::ALL {
             assert_eq!(serde_json::to_value(code).unwrap(), code.name());
         }

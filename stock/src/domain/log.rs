@@ -245,12 +245,12 @@ mod tests {
     }
 
     #[test]
-    fn a_full_log_explains_the_levels() {
+    fn the_audit_passes_if_the_complete_log_matches_the_stock_levels() {
         assert_eq!(sold_three_of_ten().reconcile(), Ok(()));
     }
 
     #[test]
-    fn missing_and_duplicate_entries_are_noticed() {
+    fn the_audit_fails_if_the_log_or_the_holds_disagree_with_the_record() {
         let spoil: [fn(&mut Audit); 7] = [
             |audit| audit.pruned_version = 1,
             |audit| audit.held.locked = 1,
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pruned_log_explains_what_came_after() {
+    fn the_audit_passes_for_a_record_whose_oldest_log_entries_were_pruned() {
         let mut audit = sold_three_of_ten();
         audit.pruned_version = 1;
         audit.log.entries = 2;
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn an_untouched_record_needs_no_log() {
+    fn the_audit_passes_for_an_unchanged_record_without_log_entries() {
         let mut audit = sold_three_of_ten();
         audit.record.version = 0;
         audit.log = LogSummary::default();

@@ -134,14 +134,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limits_count_characters_and_not_bytes() {
+    fn reason_and_reference_length_limits_count_characters_not_bytes() {
         assert!(Reason::new(&"📦".repeat(32)).is_ok());
         assert!(Reference::new(&"📦".repeat(64)).is_ok());
         assert!(Reference::new(&"x".repeat(65)).is_err());
     }
 
     #[test]
-    fn a_rejected_text_is_told_its_fault() {
+    fn the_error_for_an_invalid_reason_text_names_the_cause() {
         for (text, fault) in [
             ("", "`reason` is empty"),
             (&"x".repeat(33), "`reason` has 33 characters"),

@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_back_as_they_are_written() {
+    fn operation_names_round_trip_and_unknown_names_are_rejected() {
         for operation in Operation::ALL {
             assert_eq!(operation.to_string().parse(), Ok(operation));
         }
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn quantities_end_where_doubles_stop_being_exact() {
+    fn a_quantity_above_the_largest_safe_json_integer_is_rejected() {
         assert_eq!(
             Quantity::new(MAX_INTEGER).map(Quantity::get),
             Ok(MAX_INTEGER)
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_reset_takes_nothing() {
+    fn only_the_reset_operation_accepts_a_quantity_of_zero() {
         let nothing = Quantity::new(0).unwrap();
         for operation in Operation::ALL {
             let allowed = nothing.for_operation(operation).is_ok();
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_named_as_in_paths() {
+    fn a_stock_key_is_parsed_only_from_variant_slash_warehouse() {
         assert_eq!(
             "42/7".parse(),
             StockKey::new(42, 7).map_err(|_| InvalidStockKey)
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lock_key_is_the_one_other_programs_use() {
+    fn the_lock_key_of_a_record_has_the_format_that_other_programs_use() {
         let key = StockKey::new(42, 0).unwrap();
         assert_eq!(key.lock_key(), "lock:product_stock:42:0");
         assert!(StockKey::new(Id::MAX.get() + 1, 0).is_err());

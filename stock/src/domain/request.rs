@@ -146,7 +146,7 @@ mod tests {
     use crate::domain::operation::{Operation, Quantity};
 
     #[test]
-    fn ids_are_checked_and_not_echoed() {
+    fn invalid_request_ids_and_order_ids_are_rejected_with_a_short_error() {
         let large = "x".repeat(100_000);
         for bad in ["", " ", "a b", "a\n", "ä", large.as_str(), &"x".repeat(65)] {
             for error in [
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn made_ids_are_ids_and_differ() {
+    fn new_random_request_ids_are_valid_and_distinct() {
         let (first, second) = (RequestId::make(), RequestId::make());
         assert_ne!(first, second);
         assert_eq!(RequestId::new(first.as_str()).unwrap(), first);

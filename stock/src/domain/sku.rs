@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn skus_are_kept_as_they_are_written() {
+    fn valid_skus_are_accepted_without_normalization() {
         for good in ["a", "007", "TEE M/ü", "=1+1", "<b>", "👕", &"ä".repeat(64)] {
             assert_eq!(Sku::new(good).unwrap().as_str(), good);
         }

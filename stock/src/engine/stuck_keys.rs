@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_search_lasts_from_a_taken_key_until_a_frozen_transaction_has_ended() {
+    fn checks_for_stuck_unique_keys_run_from_a_conflict_until_the_session_timeout() {
         let keys = StuckKeys::default();
         let start = Instant::now();
         assert!(!keys.may_exist(start));

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_stays_stuck_until_it_is_free_or_has_changed() {
+    fn a_row_stays_marked_stuck_until_it_is_unlocked_or_its_version_changes() {
         let mut rows = StuckRows::default();
         let [free, busy, stopped, untried] = [1, 2, 3, 4].map(key);
         rows.add([free, busy, stopped, untried].map(|key| (key, 7)).into());
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_counts_from_the_end_of_a_retry() {
+    fn the_retry_delay_for_stuck_rows_counts_from_the_end_of_the_last_retry() {
         let mut rows = StuckRows::default();
         let start = Instant::now();
         assert!(!rows.take_retry(start));

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_summary_adds_up_each_wait_and_begins_with_the_longest() {
+    fn the_wait_summary_of_a_request_sums_each_kind_and_lists_the_longest_first() {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
         let waits = Waits::start(start);

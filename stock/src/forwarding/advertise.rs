@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_of_lock_node_has_an_address_except_for_a_socket() {
+    fn host_and_port_are_parsed_from_every_lock_node_url_except_a_unix_socket() {
         for (url, expected) in [
             ("redis://:a,b@one/2", Some(("one", 6379))),
             ("redis+cluster://one:7000,two:7000", Some(("one", 7000))),

@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn one_busy_record_is_enough_however_small_its_share() {
+    fn a_request_with_one_busy_record_is_forwarded_even_if_most_traffic_is_quiet() {
         let now = Instant::now();
         let mut records = BusyRecords::new(now);
         for cold in 1..1_000 {
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn quiet_records_follow_mixed_baskets_but_not_a_flash_sale() {
+    fn requests_for_quiet_records_are_forwarded_only_if_baskets_mix_busy_and_quiet() {
         let now = Instant::now();
         for is_mixed in [false, true] {
             let mut records = BusyRecords::new(now);
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_shop_has_no_busy_record() {
+    fn infrequent_requests_for_a_record_are_not_forwarded_to_the_writer() {
         let start = Instant::now();
         let mut records = BusyRecords::new(start);
         for second in 0..100 {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_cools_down_without_requests() {
+    fn requests_for_a_busy_record_are_no_longer_forwarded_after_an_idle_period() {
         let start = Instant::now();
         let mut records = BusyRecords::new(start);
         for _ in 0..10_000 {

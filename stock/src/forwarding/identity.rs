@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_signature_proves_only_its_own_assertion_by_its_own_instance() {
+    fn an_instance_signature_is_valid_only_for_its_own_message_and_signer() {
         let sender = Identity::new().unwrap();
         let other = Identity::new().unwrap();
         let forward = Assertion::Forward { writer: "a" };

@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_library_has_the_defaults_of_the_settings() {
+    fn the_default_library_config_equals_the_default_service_settings() {
         let settings = Settings::from_variables(&[]).unwrap();
         let parsed = Config::of(&settings, Mode::Service).unwrap();
         assert_eq!(format!("{parsed:?}"), format!("{:?}", Config::default()));

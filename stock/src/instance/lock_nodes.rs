@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_are_the_same_with_any_password() {
+    fn lock_node_urls_are_compared_without_their_credentials() {
         assert_eq!(
             identity("redis://me:one@a:1/2"),
             identity("redis://:two@a:1/2")
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn sentinels_and_clusters_are_the_same_with_any_password() {
+    fn sentinel_and_cluster_lock_node_urls_are_compared_without_their_credentials() {
         let nodes = |url: &str| lock_nodes(&[url.to_owned()]);
         let plain = "redis+sentinel://a:1,b:2/locks";
         let with_logins = "redis+sentinel://me:one@a:1,b:2/locks?sentinel_password=two";

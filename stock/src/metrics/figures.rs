@@ -96,7 +96,7 @@ mod tests {
                        t_bucket{le=\"1\"} 1\nt_bucket{le=\"2\"} 11\nt_bucket{le=\"+Inf\"} 11\n";
 
     #[test]
-    fn what_has_come_since_is_told() {
+    fn counter_increases_and_quantiles_are_computed_between_two_metric_snapshots() {
         let (then, now) = (Figures::parse(THEN), Figures::parse(NOW));
         assert!((now.since(&then, "a_total") - 3.0).abs() < 1e-9);
         assert!((now.get("a_total{x=\"1\"}") - 7.0).abs() < 1e-9);

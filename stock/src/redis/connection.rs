@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_failure_is_followed_by_a_longer_pause() {
+    fn the_redis_reconnect_delay_grows_with_each_failure_up_to_a_limit() {
         let (mut failures, error) = (
             Failures::default(),
             (ErrorKind::AuthenticationFailed, "no").into(),

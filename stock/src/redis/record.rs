@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_read_as_they_are_written() {
+    fn records_round_trip_through_redis_hashes_and_invalid_hashes_are_rejected() {
         let stock = StockKey::new(42, 0).unwrap();
         let written = StockRecord {
             id: 1,
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn databases_of_one_redis_have_channels_of_their_own() {
+    fn each_redis_database_number_has_its_own_invalidation_channel() {
         assert_eq!(
             (channel(0), channel(1)),
             (
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn hints_are_read_as_they_are_written() {
+    fn cache_invalidation_messages_round_trip_and_malformed_ones_are_rejected() {
         let stock = StockKey::new(42, 7).unwrap();
         for hint in [
             Hint::Changed(stock, 12),

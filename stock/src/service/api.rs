@@ -61,7 +61,7 @@ mod tests {
 
     /// The test of the scopes takes its routes from the description.
     #[test]
-    fn each_route_that_needs_a_token_is_described() {
+    fn every_route_that_needs_a_token_is_in_the_openapi_description() {
         // Parse the router's `Debug` output, because axum has no other way to list its routes.
         let router = format!("{:?}", router(Mode::Demo, true));
         let paths: Vec<_> = router.split('"').filter(|it| it.starts_with('/')).collect();

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn large_bodies_share_their_memory_and_small_ones_always_fit() {
+    fn large_request_bodies_share_a_memory_limit_and_small_ones_always_fit() {
         let memory = BodyMemory::new(1024);
         let large = memory.allowance();
         large.grow_to(BYTES_OF_ALL / 2).unwrap();

@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn every_refusal_is_a_conflict_and_says_why() {
+    fn repository_errors_map_to_their_http_status_and_error_code() {
         let (key, order_id) = (StockKey::new(1, 0).unwrap(), OrderId::new("o").unwrap());
         let held = Held {
             locked: 2,
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_seconds_are_waited_and_never_none() {
+    fn retry_after_is_rounded_up_to_whole_seconds_and_is_never_zero() {
         let key = StockKey::new(1, 0).unwrap();
         for (millis, seconds) in [(0, "1"), (1, "1"), (1_000, "1"), (1_001, "2")] {
             let retry_after = Duration::from_millis(millis);
@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_outcome_names_the_request() {
+    fn an_unknown_outcome_responds_503_with_the_request_id() {
         let request_id = RequestId::new("mine").unwrap();
         let source = crate::store::StoreError::Conflict(None);
         let problem = Problem::from(RepositoryError::OutcomeUnknown { request_id, source });

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_advertised_address_has_a_host_and_a_port() {
+    fn the_advertise_setting_accepts_only_off_or_a_specific_host_and_port() {
         assert_eq!(advertise("off\r"), Ok(Advertise::Off));
         for good in ["10.0.0.7:8080", "stock-1.shop.svc:443", "[fd00::7]:8080"] {
             assert_eq!(advertise(good), Ok(Advertise::At(good.to_owned())));

@@ -12,7 +12,7 @@ fn with(variable: &str, value: &str) -> Result<Settings, String> {
 }
 
 #[test]
-fn nothing_set_leaves_the_defaults() {
+fn unset_variables_give_the_default_settings() {
     let settings = Settings::from_variables(&[]).unwrap();
     assert_eq!(settings.database().unwrap().to_string(), DEFAULT_DATABASE);
     assert!(settings.nodes().unwrap().is_empty() && settings.redis().unwrap().is_none());
@@ -36,7 +36,7 @@ fn nothing_set_leaves_the_defaults() {
 }
 
 #[test]
-fn values_are_read() {
+fn valid_setting_values_are_parsed_from_their_variables() {
     assert_eq!(
         with("REDLOCK_NODES", "redis://a, redis://b")
             .unwrap()
@@ -108,7 +108,7 @@ fn values_are_read() {
 }
 
 #[test]
-fn errors_name_variable_value_and_what_is_allowed() {
+fn an_invalid_setting_error_names_the_variable_the_value_and_the_allowed_values() {
     for (variable, value, allowed) in [
         ("DATABASE_URL", "postgres://localhost/stock", "mysql://"),
         ("REDLOCK_NODES", "redis://a,,redis://b", "redis://host:port"),
@@ -154,7 +154,7 @@ fn errors_name_variable_value_and_what_is_allowed() {
 
 /// Secrets with each printable character, in URLs also percent-encoded. Some cannot be used, and then the error shows them.
 #[test]
-fn nothing_shows_a_secret() {
+fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
     let command =
         <Settings as clap::Args>::augment_args(clap::Command::new("")).no_binary_name(true);
     for mark in ' '..='~' {
@@ -222,7 +222,7 @@ fn nothing_shows_a_secret() {
 }
 
 #[test]
-fn what_others_can_reach_needs_a_token() {
+fn binding_a_non_loopback_address_requires_a_long_enough_api_token() {
     let open = ("STOCK_BIND", "0.0.0.0:8080");
     let message = Settings::from_variables(&[open])
         .unwrap()

@@ -154,7 +154,7 @@ mod tests {
     use crate::store::db::statement::{Sql, Statement};
 
     #[tokio::test]
-    async fn the_number_of_passes_does_not_change_the_result() {
+    async fn the_consistency_check_gives_the_same_result_in_any_number_of_passes() {
         const DELETE: Sql = Sql::same("DELETE FROM product_stocks WHERE id IN (1, 4, 7)");
         let folder = tempfile::tempdir().unwrap();
         let url = format!("sqlite:{}/stock.db", folder.path().display());

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_order_of_nodes_does_not_matter_and_everything_else_does() {
+    fn lock_node_lists_match_in_any_order_but_not_with_other_nodes_or_ttl() {
         let ttl = Duration::from_secs(10);
         let nodes = LockNodes::new(["a", "b"], ttl);
         assert_eq!(nodes, LockNodes::new(["b", "a"], ttl));

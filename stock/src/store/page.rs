@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_moved_to_what_is_allowed() {
+    fn page_sizes_are_clamped_to_the_allowed_range() {
         assert_eq!(PageSize::clamped(0).get(), 1);
         assert_eq!(PageSize::clamped(u32::MAX).get(), MAX_PAGE);
     }

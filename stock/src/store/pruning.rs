@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_ends_where_every_request_does() {
+    fn log_pruning_never_splits_the_entries_of_a_request_across_pages() {
         assert_eq!(whole(&[1, 2, 3], 2), 2, "single changes");
         assert_eq!(whole(&[3, 2, 3, 4], 1), 3, "one that lies around another");
         assert_eq!(

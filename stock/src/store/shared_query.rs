@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn callers_that_come_during_a_query_share_the_next_one() {
+    async fn callers_that_arrive_during_a_query_are_batched_into_the_next_query() {
         let later = Some(vec![2, 3]);
         assert_eq!(
             ask_each(&[1, 2, 3]).await,
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_damaged_row_fails_only_its_own_caller() {
+    async fn a_damaged_row_in_a_shared_query_fails_only_its_own_caller() {
         assert_eq!(
             ask_each(&[1, 0, 3]).await,
             [Some(vec![1]), None, Some(vec![3])]
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_query_that_hangs_or_is_cancelled_blocks_no_other_caller() {
+    async fn a_shared_query_that_hangs_or_is_cancelled_blocks_no_other_caller() {
         let shared = SharedQuery::default();
         let mut hung = Box::pin(shared.run(&[1], |_| std::future::pending()));
         let mut cancelled = Box::pin(shared.run(&[2], echo));

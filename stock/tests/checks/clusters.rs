@@ -114,18 +114,18 @@ mod system {
         use super::*;
 
         #[tokio::test(flavor = "multi_thread")]
-        async fn a_node_is_killed_and_frozen() {
+        async fn sales_continue_when_a_galera_node_is_killed_or_frozen() {
             the_sale_goes_on(Kind::Galera, &[Fault::Killed, Fault::Frozen]).await;
         }
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_primary_of_a_pair_is_frozen() {
+    async fn sales_continue_on_the_promoted_replica_when_the_primary_is_frozen() {
         the_sale_goes_on(Kind::Pair, &[Fault::Frozen]).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_primary_of_a_pair_is_killed_and_a_new_instance_trusts_neither_host() {
+    async fn sales_survive_a_killed_primary_and_a_new_instance_rejects_two_writable_hosts() {
         let cluster = the_sale_goes_on(Kind::Pair, &[Fault::Killed]).await;
         let service = Service::start(&[("DATABASE_URL", &cluster.url())]).await;
         let client = Client::new(service.url());
@@ -141,7 +141,7 @@ mod system {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_primary_without_its_replica_is_degraded() {
+    async fn readyz_reports_degraded_when_commits_hang_on_a_frozen_replica() {
         let cluster = Cluster::start(Kind::Pair).await;
         a_primary_that_is_left_alone_is_degraded(&Vec::from_iter(&cluster.servers)).await;
     }
@@ -151,7 +151,7 @@ mod containers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_primary_of_a_group_is_killed_frozen_and_left_alone() {
+    async fn sales_survive_group_replication_failovers_and_quorum_loss_reports_degraded() {
         let cluster = the_sale_goes_on(Kind::Group, &[Fault::Killed, Fault::Frozen]).await;
         let mut servers = Vec::new();
         for server in &cluster.servers {

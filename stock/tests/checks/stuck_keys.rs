@@ -90,13 +90,13 @@ mod servers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_requests_with_the_keys_of_a_frozen_instance_wait_for_its_commit() {
+    async fn a_frozen_instance_blocks_only_conflicting_requests_until_it_resumes() {
         let database = SqlDatabase::shared().await.unwrap();
         only_requests_with_its_keys_wait(database, "redlock", Signal::CONT).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_requests_with_the_keys_of_a_frozen_instance_wait_under_row_locks() {
+    async fn a_frozen_instance_blocks_only_conflicting_requests_under_row_locks() {
         let database = SqlDatabase::shared().await.unwrap();
         only_requests_with_its_keys_wait(database, "row-lock", Signal::KILL).await;
     }
@@ -106,7 +106,7 @@ mod containers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_requests_with_the_keys_of_a_frozen_instance_wait_for_its_rollback_on_mysql() {
+    async fn a_frozen_instance_blocks_only_conflicting_requests_until_killed_on_mysql() {
         let database = SqlDatabase::shared_mysql9().await.unwrap();
         only_requests_with_its_keys_wait(database, "redlock", Signal::KILL).await;
     }

@@ -20,17 +20,19 @@ async fn replay(servers: Servers) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-async fn sqlite_and_redis_of_each_release_open_and_get_the_same_answers() -> anyhow::Result<()> {
+async fn sqlite_and_redis_data_of_each_release_opens_and_gives_the_same_responses()
+-> anyhow::Result<()> {
     replay(Servers::Redis).await
 }
 
 #[tokio::test]
-async fn mariadb_and_redis_of_each_release_open_and_get_the_same_answers() -> anyhow::Result<()> {
+async fn mariadb_and_redis_data_of_each_release_opens_and_gives_the_same_responses()
+-> anyhow::Result<()> {
     replay(Servers::MariaDb).await
 }
 
 #[tokio::test]
-async fn the_data_of_each_release_passes_the_check_before_and_after_its_migration()
+async fn the_data_of_each_release_passes_stock_check_before_and_after_migration()
 -> anyhow::Result<()> {
     Release::check_all(async |release| {
         for servers in [Servers::Redis, Servers::MariaDb] {
@@ -49,7 +51,7 @@ async fn the_data_of_each_release_passes_the_check_before_and_after_its_migratio
 }
 
 #[tokio::test]
-async fn the_script_uses_each_route_and_field_of_openapi() -> anyhow::Result<()> {
+async fn the_release_recording_script_covers_each_openapi_route_and_field() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let next_release = Release::at(folder.path());
     conversation::record(&next_release, Servers::Redis, stock()).await?;

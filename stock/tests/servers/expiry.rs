@@ -19,7 +19,7 @@ use crate::support::records::{explained, make, quantity};
 
 /// A named lock in the database decides which instance has the turn. It is free when the instance ends.
 #[tokio::test(flavor = "multi_thread")]
-async fn one_instance_has_the_turn() {
+async fn only_one_instance_at_a_time_runs_the_hold_expiry() {
     let backend = Backend::mariadb().await;
     let other = migrated(&backend.url).await;
     let expiry = over(backend.row_lock());
@@ -86,7 +86,7 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_processes_take_turns() {
+async fn two_instances_respect_the_expiry_lock_and_unlock_each_hold_once() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::mariadb());
     let nodes = nodes.unwrap();
     let urls = nodes
@@ -107,7 +107,7 @@ async fn two_processes_take_turns() {
 
 /// Expired holds are unlocked even if no lock node answers.
 #[tokio::test(flavor = "multi_thread")]
-async fn expired_holds_end_without_lock_nodes() {
+async fn expired_holds_are_unlocked_while_all_lock_nodes_are_down() {
     let backend = Backend::mariadb().await;
     let key = make(backend.row_lock().as_ref(), 100).await;
     for kind in ["row-lock", "redlock"] {
@@ -127,7 +127,7 @@ async fn expired_holds_end_without_lock_nodes() {
 /// Two instances unlock holds all the time, and every order pays just when its hold expires. Each order must either pay
 /// or lose its units, and never both.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_at_the_last_moment_counts_or_is_refused() {
+async fn a_payment_that_races_with_the_expiry_is_either_applied_or_rejected() {
     let backend = Backend::mariadb().await;
     let repositories = [backend.row_lock(), backend.redlocked(&sim_locks())];
     let [row_lock, redlocked] = repositories.map(|repository| last_moments(&backend, repository));

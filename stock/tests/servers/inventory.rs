@@ -42,13 +42,13 @@ pub(crate) async fn check_resident(backend: &Backend) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn resident_records_keep_large_ids_and_name_refused_lines() {
+async fn resident_records_keep_large_ids_exact_and_errors_name_the_rejected_line() {
     check_resident(&Backend::sqlite().await).await;
     check_resident(&Backend::mariadb().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_shared_cache_keeps_large_ids() {
+async fn the_shared_cache_keeps_large_ids_exact() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
     let (writer, reader) = (
         cached(&backend, &redis).await,
@@ -82,7 +82,7 @@ async fn clearing_the_cache_forgets_the_skus_of_a_restored_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_reads_about_a_page() {
+async fn listing_records_or_holds_reads_only_about_one_page_of_rows() {
     let backend = Backend::own_server().await;
     let inventory = open(&backend).await;
     // The wanted records come last, and the one open hold first.
@@ -129,7 +129,7 @@ async fn a_list_reads_about_a_page() {
 
 /// The writer has read that its SKU is free. Then another variant gets this SKU, and is renamed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sku_that_becomes_a_former_one_meanwhile_is_not_given_away() {
+async fn a_sku_retired_by_a_concurrent_rename_is_not_given_to_another_variant() {
     use sqlx::{Connection as _, Executor as _, MySqlConnection};
 
     let backend = Backend::mariadb().await;

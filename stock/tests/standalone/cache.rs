@@ -16,7 +16,7 @@ use crate::support::inventory::open;
 use crate::support::records::{fresh_order, lock, make, make_in_warehouses, quantity};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_redis_there_is_this_process_for_a_moment() {
+async fn without_redis_records_are_cached_briefly_in_the_process() {
     let backend = Backend::sqlite().await;
     let first = Instance::new(
         &backend,
@@ -57,7 +57,7 @@ async fn a_created_record_is_found_while_an_older_read_is_under_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_leaves_the_records_that_it_has_seen_in_the_cache() {
+async fn a_rejected_order_updates_the_cache_with_the_records_that_it_read() {
     let backend = Backend::sqlite().await;
     let settings = Settings {
         blind: Duration::from_secs(3_600),

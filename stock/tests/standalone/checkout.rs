@@ -65,7 +65,7 @@ struct Day {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_order_ends_with_exactly_what_was_paid_and_not_refunded() {
+async fn the_checkout_example_reserves_exactly_the_paid_and_unrefunded_units() {
     let seed = std::env::var("CHECKOUT_SEED").map_or(1, |seed| seed.parse().unwrap());
     let mut day = Day::start(seed).await;
     for step in 0..STEPS {
@@ -97,7 +97,7 @@ async fn each_order_ends_with_exactly_what_was_paid_and_not_refunded() {
 
 /// The order has expired units that the payment has not taken, so `/extend` gets `hold_expired`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pending_notice_after_the_payment_locks_nothing() {
+async fn the_checkout_example_locks_nothing_for_a_pending_notice_after_payment() {
     let mut day = Day::start(1).await;
     let cart = ["A", "B"].map(|sku| (sku.to_owned(), 1));
     block_in_place(|| day.shop.set_cart("0", 1, &cart)).unwrap();

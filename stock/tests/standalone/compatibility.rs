@@ -13,18 +13,20 @@ fn stock() -> &'static Path {
 }
 
 #[tokio::test]
-async fn commands_flags_defaults_and_variables_of_each_release_stay() -> anyhow::Result<()> {
+async fn commands_flags_defaults_and_variables_of_each_release_still_exist() -> anyhow::Result<()> {
     Release::check_all(async |release| commands::gone(release, "stock", stock()).await).await
 }
 
 #[tokio::test]
-async fn the_sqlite_file_of_each_release_opens_and_gets_the_same_answers() -> anyhow::Result<()> {
+async fn the_sqlite_file_of_each_release_opens_and_gives_the_same_responses() -> anyhow::Result<()>
+{
     Release::check_all(async |release| conversation::replay(release, Servers::None, stock()).await)
         .await
 }
 
 #[tokio::test]
-async fn the_backup_of_each_release_is_restored_and_gets_the_same_answers() -> anyhow::Result<()> {
+async fn the_backup_of_each_release_is_restored_and_gives_the_same_responses() -> anyhow::Result<()>
+{
     assert!(conversation::has_backup(&Release::named("94fae6b")));
     Release::check_all(async |release| {
         if !conversation::has_backup(release) {
@@ -36,7 +38,7 @@ async fn the_backup_of_each_release_is_restored_and_gets_the_same_answers() -> a
 }
 
 #[tokio::test]
-async fn a_configuration_file_is_refused_and_not_ignored() -> anyhow::Result<()> {
+async fn a_configuration_file_is_rejected_and_not_ignored() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     for (name, variable, flags) in [
         ("STOCK_CONFIG", "stock.toml", &[][..]),
@@ -63,7 +65,7 @@ async fn a_configuration_file_is_refused_and_not_ignored() -> anyhow::Result<()>
 }
 
 #[tokio::test]
-async fn a_creation_can_be_repeated_after_its_log_entry_was_pruned() -> anyhow::Result<()> {
+async fn creating_a_record_can_be_retried_after_its_log_entry_was_pruned() -> anyhow::Result<()> {
     // The log of 1/0 is pruned. It was created with 100 units of product 7.
     let site = Site::restore(Servers::None, &Release::named("171aedf")).await?;
     let instance = site.serve(stock(), &[]).await?;
@@ -84,7 +86,7 @@ async fn a_creation_can_be_repeated_after_its_log_entry_was_pruned() -> anyhow::
 }
 
 #[tokio::test]
-async fn the_page_for_trying_requests_keeps_its_addresses() -> anyhow::Result<()> {
+async fn the_api_docs_page_is_served_at_all_its_released_urls() -> anyhow::Result<()> {
     let site = Site::start(Servers::None).await?;
     let instance = site.serve(stock(), &[]).await?;
     let page = instance.expect(&get("/docs")).await?;

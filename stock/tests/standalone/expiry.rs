@@ -17,7 +17,7 @@ use crate::support::expiry::{expired, hold, over};
 use crate::support::records::{self, explained, fresh_order, lock, make, quantity, seconds};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn expired_holds_end_page_by_page_and_others_stay() {
+async fn an_expiry_pass_unlocks_all_pages_of_expired_holds_and_keeps_the_others() {
     let backend = Backend::sqlite().await;
     let repositories = [backend.row_lock(), backend.redlocked(&sim_locks())];
     let sweeps = repositories.map(|repository| page_by_page(&backend, repository));
@@ -58,7 +58,7 @@ async fn page_by_page(backend: &Backend, repository: Arc<dyn StockRepository>) {
 
 /// An instance was paused in the middle of a pass, and continues with an old list.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_list_ends_nothing_that_has_changed() {
+async fn a_stale_list_of_expired_holds_unlocks_no_hold_that_has_changed_since() {
     let backend = Backend::sqlite().await;
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 100).await;
@@ -92,7 +92,7 @@ async fn an_old_list_ends_nothing_that_has_changed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_removes_old_log_entries_and_closed_holds_by_itself() {
+async fn an_instance_prunes_old_log_entries_in_the_background() {
     let backend = Backend::sqlite().await;
     let key = records::make(backend.row_lock().as_ref(), 10).await;
     let id = RequestId::make();

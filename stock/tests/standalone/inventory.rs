@@ -13,7 +13,7 @@ use crate::support::inventory::open;
 use crate::support::records::lock;
 
 #[tokio::test]
-async fn settings_that_cannot_work_are_named_as_in_the_builder() {
+async fn an_invalid_inventory_setting_is_rejected_with_its_builder_name() {
     let server = || Inventory::builder("mysql://shop:secret@localhost/shop");
     for (builder, named) in [
         (
@@ -42,7 +42,7 @@ async fn settings_that_cannot_work_are_named_as_in_the_builder() {
 }
 
 #[tokio::test]
-async fn a_database_without_tables_is_refused_if_it_may_not_be_migrated() {
+async fn opening_a_database_without_tables_fails_if_migration_is_off() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", folder.path().join("shop.db").display());
     let error = Inventory::builder(&url)
@@ -59,7 +59,7 @@ async fn a_database_without_tables_is_refused_if_it_may_not_be_migrated() {
 }
 
 #[tokio::test]
-async fn the_locks_of_the_caller_are_used_and_stay_open() {
+async fn an_inventory_uses_the_callers_redlock_and_does_not_close_it() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());
     let builder = Inventory::builder(&backend.url).locks(redlock.clone());
     let inventory = builder.open().await.unwrap();
@@ -74,7 +74,7 @@ async fn the_locks_of_the_caller_are_used_and_stay_open() {
 }
 
 #[tokio::test]
-async fn a_dropped_inventory_leaves_no_task_with_its_database() {
+async fn a_dropped_inventory_leaves_no_task_holding_its_database() {
     let backend = Backend::sqlite().await;
     let inventory = open(&backend).await;
     let store = Arc::downgrade(inventory.instance().store());
@@ -83,7 +83,7 @@ async fn a_dropped_inventory_leaves_no_task_with_its_database() {
 }
 
 #[tokio::test]
-async fn a_call_with_a_used_id_is_a_conflict_also_with_an_unknown_sku() {
+async fn a_reused_request_id_is_a_conflict_even_with_an_unknown_sku() {
     let backend = Backend::sqlite().await;
     let inventory = open(&backend).await;
     inventory.create("TEE", 5).await.unwrap();

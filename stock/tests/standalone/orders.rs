@@ -18,7 +18,7 @@ async fn shop(folder: &TempDir) -> Inventory {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_lives_through_its_verbs() {
+async fn an_order_is_locked_extended_reserved_released_and_unlocked_through_the_library() {
     let folder = TempDir::new().unwrap();
     let inventory = shop(&folder).await;
     let order = inventory.order("42");
@@ -54,7 +54,7 @@ async fn an_order_lives_through_its_verbs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_order_names_its_line() {
+async fn a_rejected_order_reports_the_number_of_its_failing_line() {
     let folder = TempDir::new().unwrap();
     let inventory = shop(&folder).await;
     for (line, code) in [
@@ -82,7 +82,7 @@ async fn a_refused_order_names_its_line() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn goods_are_received_and_written_off() {
+async fn added_and_removed_units_change_the_stock_and_invalid_removals_are_rejected() {
     let folder = TempDir::new().unwrap();
     let inventory = shop(&folder).await;
     inventory

@@ -16,7 +16,7 @@ use crate::system::control_room::stub::Stub;
 const PHONE: (u32, u32) = (390, 844);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_fits_on_a_phone_in_the_light_and_in_the_dark_and_goes_by_keyboard() {
+async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
     let running = Running::start(Mode::Demo, &[]).await;
     for variant in 1..=12_u64 {
         let path = format!("/v1/stocks/{variant}/0");
@@ -90,7 +90,7 @@ async fn it_fits_on_a_phone_in_the_light_and_in_the_dark_and_goes_by_keyboard() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away() {
+async fn the_control_room_asks_for_the_token_and_shows_when_the_service_is_down() {
     let running = Running::start(Mode::Service, &[("STOCK_API_TOKEN", "open-sesame")]).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
@@ -137,7 +137,7 @@ async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away
 
 /// The service sends the busiest records first. In that order, rows would swap places every second.
 #[tokio::test(flavor = "multi_thread")]
-async fn records_are_sorted_by_article() {
+async fn the_control_room_sorts_records_by_article() {
     let running = Running::start(Mode::Service, &[]).await;
     let mut room = running
         .ask(reqwest::Method::GET, "/v1/room", Value::Null)
@@ -178,7 +178,7 @@ async fn records_are_sorted_by_article() {
 
 /// The page survives any event, and shows its state.
 #[tokio::test(flavor = "multi_thread")]
-async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_survived() {
+async fn the_control_room_survives_malformed_events_disconnects_and_a_revoked_token() {
     let running = Running::start(Mode::Service, &[]).await;
     let room = running
         .ask(reqwest::Method::GET, "/v1/room", Value::Null)
@@ -259,7 +259,7 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone() {
+async fn swagger_ui_works_under_its_content_security_policy_and_fits_a_phone() {
     let running = Running::start(Mode::Service, &[]).await;
     let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/docs/")).await.unwrap();

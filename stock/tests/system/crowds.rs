@@ -102,21 +102,21 @@ async fn outlast<'a>(limits: &str, bytes: impl Fn(usize) -> &'a [u8]) -> String 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn probes_answer_and_holds_expire_among_idle_connections() {
+async fn probes_respond_and_holds_expire_despite_5000_idle_connections() {
     own_process!();
     let log = outlast(SMALL, |_| b"").await;
     assert!(log.contains(WARNING), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn probes_answer_and_holds_expire_among_unfinished_heads() {
+async fn probes_respond_and_holds_expire_despite_5000_unfinished_request_heads() {
     own_process!();
     let head = format!("GET / HTTP/1.1\r\nx: {}", "y".repeat(32_000));
     outlast(SMALL, |_| head.as_bytes()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn probes_answer_and_holds_expire_among_large_slow_bodies() {
+async fn probes_respond_and_holds_expire_despite_many_large_slow_bodies() {
     own_process!();
     let request = head_of_lock(1_000_000) + &" ".repeat(900_000);
     // The first ones send more than the memory has. The others find no place anyway.
@@ -125,7 +125,7 @@ async fn probes_answer_and_holds_expire_among_large_slow_bodies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_low_soft_limit_of_files_is_raised_and_the_heads_of_all_clients_fit() {
+async fn the_service_raises_a_low_soft_limit_of_open_files_and_survives_5000_clients() {
     own_process!();
     let head = format!("GET / HTTP/1.1\r\nx: {}", "y".repeat(32_000));
     let log = outlast(USUAL, |_| head.as_bytes()).await;

@@ -9,7 +9,7 @@ use crate::support::program::STOCK;
 
 /// Freshly started lock nodes do not vote yet. The demo must say what it waits for.
 #[tokio::test]
-async fn lock_nodes_that_were_just_started_are_waited_for_and_it_says_so() {
+async fn the_demo_waits_for_freshly_started_lock_nodes_and_reports_the_wait() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     let variables = [
@@ -35,7 +35,7 @@ async fn lock_nodes_that_were_just_started_are_waited_for_and_it_says_so() {
 }
 
 #[test]
-fn in_a_terminal_it_says_what_is_coming_and_no_row_passes_80_columns() {
+fn the_demo_announces_the_sale_in_a_terminal_and_fits_80_columns() {
     // `script` gives the demo a terminal. The log is off, because its lines are not wrapped.
     let line = format!("RUST_LOG=off '{STOCK}' demo --seconds 1 --buyers 16 --stock 500");
     let mut script = Command::new("script");
@@ -51,7 +51,7 @@ fn in_a_terminal_it_says_what_is_coming_and_no_row_passes_80_columns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_dies_and_returns_is_counted_and_nothing_is_oversold() {
+async fn the_demo_retries_through_a_database_restart_and_does_not_oversell() {
     let server = SqlServer::start().await.unwrap();
     let url = server.url("test");
     let variables = [("DATABASE_URL", &*url)];

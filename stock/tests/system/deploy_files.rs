@@ -40,7 +40,7 @@ fn told(kind: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn alerts_and_dashboard_ask_for_figures_that_exist() {
+async fn the_alerts_and_the_dashboard_use_only_metrics_that_the_service_exports() {
     own_process!();
     let redis = RedisServer::start().await.unwrap();
     let running = Running::with(|settings| {
@@ -123,7 +123,7 @@ fn the_alerts_pass_their_rule_tests() {
 }
 
 #[test]
-fn each_alert_has_advice_and_a_rule_test_in_which_it_fires_and_one_in_which_it_does_not() {
+fn each_alert_is_documented_and_has_a_firing_and_a_non_firing_rule_test() {
     let rules = include_str!("../../deploy/alerts.yaml").lines();
     let alerts = Vec::from_iter(rules.filter_map(|it| it.trim().strip_prefix("- alert: ")));
     let cases = Vec::from_iter(include_str!("alert_tests.yaml").split_whitespace()).join(" ");
@@ -146,7 +146,7 @@ fn assert_succeeds(command: &mut Command) {
 }
 
 #[test]
-fn the_manifest_sets_variables_that_exist() {
+fn the_kubernetes_manifest_sets_only_variables_that_stock_knows() {
     let variables = told("env");
     let pairs = variables
         .iter()
@@ -168,7 +168,7 @@ fn the_manifest_sets_variables_that_exist() {
 }
 
 #[test]
-fn an_instance_of_the_manifest_can_copy_the_input_of_an_import() {
+fn the_kubernetes_manifest_makes_only_tmp_writable_for_an_instance() {
     assert_eq!(told("writable"), ["/tmp"]);
 }
 
@@ -196,7 +196,7 @@ async fn prometheus_has_a_monitor_token_in_the_manifest_and_the_compose_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_node_of_the_manifest_admits_only_instances_and_is_ready_when_it_votes() {
+async fn a_kubernetes_lock_node_admits_only_instances_and_grants_locks_once_ready() {
     assert_eq!(told("node-client"), ["Deployment 6379"]);
     let (variables, probe, instance) = (told("node-env"), told("node-probe"), told("env"));
     let arguments = told("node-arg").into_iter();

@@ -52,7 +52,7 @@ async fn a_rolling_update_behind_a_proxy_fails_no_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_node_that_fails_over_behind_one_address_delays_no_change() {
+async fn a_lock_node_failover_behind_one_address_fails_no_request() {
     let database = SqlDatabase::shared().await.unwrap();
     let nodes = RedisServer::fleet(3).await.unwrap();
     let replica = RedisServer::start().await.unwrap();
@@ -118,7 +118,7 @@ async fn roll_back_for_ever(url: String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
+async fn feed_consumers_get_exactly_the_logged_changes_while_servers_are_killed() {
     const CHANGES: usize = 3_000;
     let database = SqlServer::builder().arg("--auto-increment-increment=3");
     let database = database.start().await.unwrap();

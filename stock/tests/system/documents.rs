@@ -67,7 +67,7 @@ pub(super) fn shell_with_stock(port: &Port) -> String {
 }
 
 #[test]
-fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
+fn the_commands_of_the_stock_readme_and_guides_work_without_servers() {
     for path in [
         "stock/README.md",
         "stock/docs/files.md",
@@ -81,7 +81,7 @@ fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
 
 /// The crate `shop` proves that these dependencies are enough for a program with `Inventory`.
 #[test]
-fn the_readme_shows_the_dependencies_of_the_example() {
+fn the_stock_readme_shows_the_dependencies_of_the_shop_example() {
     let readme = Document::read("stock/README.md");
     let shown = &readme.in_language("toml").next().unwrap().text;
     let manifest = include_str!("../../../examples/shop/Cargo.toml");
@@ -158,7 +158,7 @@ async fn the_commands_of_all_documents_work() {
 }
 
 #[tokio::test]
-async fn commands_that_documents_name_exist() {
+async fn every_stock_command_mentioned_in_the_docs_exists() {
     for path in all() {
         for command in Document::read(&path).commands_of("stock") {
             let args = command
@@ -177,7 +177,7 @@ async fn commands_that_documents_name_exist() {
 }
 
 #[tokio::test]
-async fn the_statement_of_the_lock_refuses_smaller_tokens() {
+async fn the_fenced_update_in_the_redlock_readme_rejects_smaller_tokens() {
     let readme = Document::read("redlock/README.md");
     let update = &readme.in_language("sql").next().unwrap().text;
     let mut database = SqliteConnection::connect("sqlite::memory:").await.unwrap();

@@ -27,7 +27,7 @@ async fn node() -> Backend {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_waits_for_what_other_nodes_have_answered() {
+async fn writes_on_galera_run_with_wsrep_sync_wait() {
     let backend = node().await;
     backend.by_hand(TRIGGER).await;
     for repository in both(&backend.url).await {
@@ -39,7 +39,7 @@ async fn a_change_waits_for_what_other_nodes_have_answered() {
 
 /// A node does not see the open transactions of other nodes.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_feed_keeps_a_gap_open_for_a_minute() {
+async fn on_galera_the_feed_cursor_keeps_a_gap_in_log_ids_until_the_gap_is_old() {
     let backend = node().await;
     let mut shop = Followed::open(backend).await;
     shop.under_way(1).await.rollback().await;
@@ -58,7 +58,7 @@ async fn the_feed_keeps_a_gap_open_for_a_minute() {
 /// A node aborts a transaction when another node commits a change of its rows. MariaDB can lose
 /// this abort while it prepares a statement. What follows the abort must not be committed.
 #[tokio::test(flavor = "multi_thread")]
-async fn baskets_on_three_nodes_are_committed_whole_or_not_at_all() {
+async fn baskets_on_three_galera_nodes_are_committed_atomically() {
     let mut nodes = SqlServer::galera(3).await.unwrap();
     let lock_node = RedisServer::start().await.unwrap();
     let backend = Backend::on(nodes.remove(0)).await;

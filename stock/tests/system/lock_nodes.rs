@@ -56,7 +56,7 @@ impl Sale {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sale_goes_on_through_a_failover_of_sentinels_and_a_writer_is_elected_again() {
+async fn a_sale_survives_a_sentinel_failover_and_a_writer_is_elected_again() {
     let group = SentinelGroup::start(1).await.unwrap();
     let sale = Sale::start(&group.url()).await;
     sale.until_elected().await;
@@ -71,7 +71,7 @@ async fn a_sale_goes_on_through_a_failover_of_sentinels_and_a_writer_is_elected_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_elects_a_writer_and_needs_the_guard_off_only_beside_other_nodes() {
+async fn a_redis_cluster_works_as_sole_lock_node_but_mixed_needs_the_restart_guard_off() {
     let cluster = RedisCluster::start().await.unwrap();
     let sale = Sale::start(&cluster.url()).await;
     sale.until_elected().await;
@@ -89,7 +89,7 @@ async fn a_cluster_elects_a_writer_and_needs_the_guard_off_only_beside_other_nod
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_single_shard_as_the_lock_node_gets_the_url_of_its_cluster_in_the_log() {
+async fn a_cluster_shard_used_as_lock_node_logs_advice_to_use_the_cluster_url() {
     let cluster = RedisCluster::start().await.unwrap();
     for shard in cluster.shards() {
         let service = Service::start(&[("REDLOCK_NODES", &shard.url())]).await;
@@ -100,7 +100,7 @@ async fn each_single_shard_as_the_lock_node_gets_the_url_of_its_cluster_in_the_l
 
 /// 0.1.3 has stored the hash of such a URL with its password.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_starts_on_the_sentinels_that_an_earlier_release_has_stored() {
+async fn an_instance_accepts_the_sentinel_lock_nodes_stored_by_an_earlier_release() {
     let backend = Backend::sqlite().await;
     let [first, second] = [(); 2].map(|()| Port::draw().unwrap());
     let url = format!(

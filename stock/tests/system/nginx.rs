@@ -100,7 +100,7 @@ impl Sale {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_order_is_lost_through_a_rolling_restart_and_a_kill() {
+async fn no_order_is_lost_behind_nginx_during_a_rolling_restart_and_a_kill() {
     let backend = Backend::mariadb().await;
     let nodes = RedisServer::fleet(3).await.unwrap();
     let settings = settings(&backend.url, &nodes);

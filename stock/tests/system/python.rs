@@ -7,7 +7,7 @@ use tokio::process::Command;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_generated_client_goes_through_the_life_of_an_order() {
+async fn a_python_client_generated_from_openapi_completes_an_order() {
     let python = std::env::var("TESTKIT_PYTHON")
         .expect("`cargo xtask test --long` sets TESTKIT_PYTHON, and installs what it needs");
     let running = Running::with_tokens("admin:warehouse,order:shop").await;

@@ -120,7 +120,7 @@ impl Site {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_changes_nothing_when_it_comes_again_after_any_later_one() {
+async fn resending_any_earlier_request_of_the_recipes_changes_no_stock() {
     let Recipes(events) = Recipes::run();
     let site = Site::after(&[]).await;
     for (place, event) in events.iter().enumerate() {
@@ -135,7 +135,7 @@ async fn an_event_changes_nothing_when_it_comes_again_after_any_later_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_event_is_applied_at_most_once_and_a_late_notice_takes_no_units_from_orders() {
+async fn late_recipe_requests_apply_at_most_once_and_late_payment_notices_free_no_units() {
     let Recipes(events) = Recipes::run();
     for late in 0..events.len() {
         let mut others = events.clone();
@@ -156,7 +156,7 @@ async fn a_late_event_is_applied_at_most_once_and_a_late_notice_takes_no_units_f
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cart_after_a_failed_payment_is_paid_unless_the_notice_unlocks_it() {
+async fn a_new_cart_after_a_failed_payment_can_be_paid_unless_the_order_is_unlocked() {
     let recipes = Recipes::run();
     for (unlocks, status) in [(false, 200), (true, 409)] {
         let site = recipes.until("51-cart-1").await;
@@ -175,7 +175,7 @@ async fn a_new_cart_after_a_failed_payment_is_paid_unless_the_notice_unlocks_it(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_notice_of_a_payment_does_not_show_that_its_order_was_called_off() {
+async fn a_payment_retried_after_cancellation_is_replayed_and_reserves_nothing() {
     let recipes = Recipes::run();
     let site = recipes.until("54-change-1").await;
     let cancel = json!({"request_id": "54-cancel"});
@@ -187,7 +187,7 @@ async fn the_notice_of_a_payment_does_not_show_that_its_order_was_called_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_voided_parcel_of_a_cancelled_order_goes_on_sale_once() {
+async fn the_voided_parcel_of_a_cancelled_order_is_restocked_only_once() {
     let recipes = Recipes::run();
     let site = recipes.until("55-void-1").await;
     let cancel = json!({"request_id": "55-cancel"});
@@ -202,7 +202,7 @@ async fn the_voided_parcel_of_a_cancelled_order_goes_on_sale_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backorders_end_with_an_empty_warehouse_and_begin_again_with_the_next_purchase() {
+async fn the_backorder_recipe_empties_its_warehouse_and_works_for_a_second_purchase() {
     let recipes = Recipes::run();
     let site = Site::after(&recipes.0).await;
     let on_order = async || site.sum("sku=POSTER&warehouse_id=99", &["stock"]).await;

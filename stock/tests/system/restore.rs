@@ -119,7 +119,7 @@ async fn follow_manual_on(server: &SqlServer) -> Operator {
 }
 
 #[tokio::test]
-async fn the_manual_restores_a_shop_on_sqlite() {
+async fn the_documented_backup_and_restore_work_on_sqlite() {
     let operator = Operator::of_sqlite();
     back_up_restore_and_pay(&operator).await;
 
@@ -132,7 +132,7 @@ async fn the_manual_restores_a_shop_on_sqlite() {
 }
 
 #[tokio::test]
-async fn the_manual_restores_a_shop_on_mariadb() {
+async fn the_documented_backup_and_restore_work_on_mariadb() {
     let server = SqlServer::builder().own_defaults().start().await.unwrap();
     follow_manual_on(&server).await;
 }
@@ -141,7 +141,7 @@ mod containers {
     use super::*;
 
     #[tokio::test]
-    async fn the_manual_restores_a_shop_on_mysql_with_gtids_binary_log_and_tls() {
+    async fn the_documented_backup_and_restore_work_on_mysql_with_gtids_binlog_and_tls() {
         // Early versions of MySQL 9 have no GTIDs by default.
         let builder = SqlServer::builder()
             .own_defaults()

@@ -270,25 +270,25 @@ async fn till(jobs: &mut Jobs, client: &Client) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_job_reads_more_than_it_needs_of_large_tables_on_mariadb() {
+async fn no_request_or_background_job_scans_large_tables_on_mariadb() {
     check(Tables::mariadb(120_000).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_job_reads_more_than_it_needs_of_large_tables_on_sqlite() {
+async fn no_request_or_background_job_scans_large_tables_on_sqlite() {
     own_process!();
     check(Tables::sqlite(120_000).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes"]
-async fn no_job_reads_more_than_it_needs_of_a_million_rows_on_mariadb() {
+async fn no_request_or_background_job_scans_a_million_rows_on_mariadb() {
     check(Tables::mariadb(1_000_000).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes"]
-async fn no_job_reads_more_than_it_needs_of_a_million_rows_on_sqlite() {
+async fn no_request_or_background_job_scans_a_million_rows_on_sqlite() {
     own_process!();
     check(Tables::sqlite(1_000_000).await).await;
 }

@@ -6,13 +6,13 @@ use crate::support::service::Running;
 
 /// Schemathesis makes valid and invalid requests from the description, and checks each answer.
 #[tokio::test(flavor = "multi_thread")]
-async fn schemathesis_finds_nothing_that_is_not_described() {
+async fn schemathesis_finds_no_response_that_violates_the_openapi_document() {
     try_everything(&Running::start().await, None, "60").await;
 }
 
 /// With a token, some requests have no token or a wrong one. The service must refuse them as described.
 #[tokio::test(flavor = "multi_thread")]
-async fn schemathesis_finds_nothing_with_a_token_either() {
+async fn schemathesis_finds_no_openapi_violation_when_a_token_is_required() {
     let token = "sixteen-letters.";
     let running = Running::with(|service| service.api_token = Some(token.to_owned().into())).await;
     try_everything(&running, Some(token), "20").await;

@@ -9,7 +9,7 @@ use crate::support::service::Running;
 
 /// A connection without a first request is closed. After a request, a load balancer may leave it idle for longer.
 #[tokio::test(flavor = "multi_thread")]
-async fn silent_connections_are_closed_and_idle_ones_are_kept() {
+async fn connections_without_a_complete_request_time_out_and_keep_alive_ones_stay() {
     let running = Running::start().await;
     let address = running.service.as_ref().unwrap().address();
     let listen = async |said: &'static str| {

@@ -17,7 +17,7 @@ use crate::support::program::{Service, run};
 use crate::support::records::{fresh_key, make, quantity};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_that_hangs_delays_no_reader_for_long() {
+async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let settings = Settings {
@@ -80,7 +80,7 @@ async fn connections(early: &mut MultiplexedConnection) -> u64 {
 
 /// A wrong password, a missing permission, a full and a read-only Redis.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_that_refuses_its_clients_is_named_once_and_asked_less_and_less() {
+async fn an_unusable_cache_redis_is_logged_once_and_retried_with_backoff() {
     tokio::join!(
         is_named_once(
             &["CONFIG", "SET", "requirepass", "right"],
@@ -144,7 +144,7 @@ async fn is_named_once(spoil: &[&str], password: &str, cause: &str) {
 
 /// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first request.
 #[tokio::test(flavor = "multi_thread")]
-async fn hot_records_are_at_hand_from_the_beginning() {
+async fn cache_warming_loads_the_listed_records_before_the_first_request() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     for variant in 1..=3 {

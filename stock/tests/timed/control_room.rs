@@ -13,7 +13,7 @@ use crate::support::control_room::{DESKTOP, Running, node};
 const AT_ONCE: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_shows_what_the_service_says_and_follows_a_node_that_dies() {
+async fn the_control_room_shows_record_levels_and_dead_or_hung_nodes_within_seconds() {
     let nodes = RedisServer::fleet(5).await.unwrap();
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     let running = Running::start(Mode::Service, &[("REDLOCK_NODES", &urls.join(","))]).await;
@@ -97,7 +97,7 @@ async fn it_shows_what_the_service_says_and_follows_a_node_that_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn in_the_demo_nodes_are_hurt_and_helped_from_the_page() {
+async fn the_demo_pages_buttons_freeze_kill_and_restart_a_lock_node() {
     let running = Running::start(Mode::Demo, &[]).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();

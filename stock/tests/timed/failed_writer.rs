@@ -28,7 +28,7 @@ async fn buy(client: &Client, variant: u64, request_id: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_sale_goes_on_after_the_writer_is_killed_or_frozen() {
+async fn writes_resume_within_seconds_after_the_writer_instance_is_killed_or_frozen() {
     for signal in [Signal::KILL, Signal::STOP] {
         let mut pair = with_long_leases().await;
         until_forwarded(&pair.sender.client, 1).await;

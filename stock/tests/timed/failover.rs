@@ -94,7 +94,7 @@ async fn a_database_that_fails_over_behind_one_address_is_used_again_within_ten_
 
 /// The old primary becomes read-only and keeps its connections. New connections lead to the new primary.
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_work_again_seconds_after_a_failover() {
+async fn writes_move_to_the_new_primary_within_seconds_after_the_old_turns_read_only() {
     let (old, new) = (
         SqlServer::start().await.unwrap(),
         SqlServer::start().await.unwrap(),

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn every_bug_can_be_planted() {
+    fn every_listed_chaos_bug_has_a_failpoint_in_the_code() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let code = ["redlock/src", "stock/src", "tests/chaos/src/client"]
             .map(|folder| code(&root.join(folder)))

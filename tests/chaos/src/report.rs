@@ -234,7 +234,7 @@ mod tests {
     use crate::record::Record;
 
     #[test]
-    fn a_run_without_a_fault_is_broken() {
+    fn a_chaos_run_without_any_fault_is_reported_as_failed() {
         let scenario = crate::find("stock-paused").unwrap();
         let settings = Settings::new(1, PathBuf::new(), PathBuf::new());
         let record = Record::new();
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_does_not_come_to_its_end_has_a_report_that_is_kept() {
+    fn an_unfinished_chaos_run_keeps_a_failure_report_with_the_reason() {
         let scenario = crate::find("stock-nodes").unwrap();
         let folder = tempfile::tempdir().unwrap();
         let settings = Settings::new(7, PathBuf::new(), folder.path().to_owned());

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rounds_are_a_minute_at_most_but_of_load() {
+    fn chaos_rounds_last_at_most_a_minute_except_in_the_load_scenario() {
         let round = |name: &str, left| {
             find(name)
                 .unwrap()

@@ -279,7 +279,7 @@ mod tests {
     use super::is_like;
 
     #[test]
-    fn three_dots_stand_for_anything() {
+    fn an_ellipsis_in_documented_command_output_matches_any_text() {
         for expected in ["abcabc", "…", "a…c", "…bc", "ab…", "a…ca…"] {
             assert!(is_like("abcabc", expected), "{expected}");
         }

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_may_gain_fields_and_nothing_else() {
+    fn the_release_check_allows_new_response_fields_but_no_other_change() {
         let recorded = json!({"items": [{"stock": 1, "at": "noon"}]});
         let compare = |present| differences("answer", &recorded, &present, &["at"]);
         assert!(compare(json!({"items": [{"stock": 1, "at": "one", "sku": "A"}]})).is_empty());

@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_survives_a_new_last_parameter_but_no_other_name_or_order() {
+    fn the_openapi_check_allows_an_appended_parameter_but_no_rename_or_reorder() {
         let breaks = |change: fn(&mut Value)| {
             let mut changed = description();
             change(&mut changed.0);
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_successful_request_uses_its_route_and_its_inputs() {
+    fn openapi_coverage_counts_routes_and_inputs_only_for_successful_requests() {
         let unused = |path: &str, lines: Value, answer: Value| {
             let request = json!({"method": "POST", "path": path, "body": {"lines": lines}});
             Vec::from_iter(description().unused(&[(request, answer)]))

@@ -333,7 +333,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_definition_is_sound() {
+    fn the_command_line_definition_passes_claps_consistency_checks() {
         Cli::command().debug_assert();
     }
 

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn only_changes_are_told_to_the_server() {
+    fn only_the_first_waiter_of_a_key_subscribes_and_only_the_last_unsubscribes() {
         let mut subscriptions = Subscriptions::default();
         let (first, second): (Subscriber, Subscriber) = (Arc::new(|_| ()), Arc::new(|_| ()));
         subscriptions.add(&keys(["a"]), &first);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_were_waited_for_while_the_server_was_down_take_no_memory() {
+    fn subscriptions_added_and_removed_while_disconnected_leave_no_entries() {
         let mut subscriptions = Subscriptions::default();
         let subscriber: Subscriber = Arc::new(|_| ());
         for number in 0..1_000 {
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waiter_for_several_keys_counts_like_another_process() {
+    fn a_local_waiter_for_more_keys_counts_as_a_subscriber_of_another_process() {
         let (mut subscriptions, subscriber): (_, Subscriber) =
             (Subscriptions::default(), Arc::new(|_| ()));
         assert!(

@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_inside_the_script_mean_the_same_on_every_version() {
+    fn lua_script_errors_map_to_the_same_cause_on_every_redis_version() {
         let denied = "The user executing the script can't run this command or subcommand";
         for (text, cause) in [
             ("OOM command not allowed", Cause::NotReady),
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn responses_that_mean_not_now_are_waited_for() {
+    fn transient_redis_errors_are_classified_as_retryable() {
         for response in [
             "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
             "CLUSTERDOWN Hash slot not served",
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn responses_that_mean_never_end_the_wait() {
+    fn auth_and_protocol_errors_of_redis_are_classified_as_permanent() {
         for (response, cause) in [
             (
                 "DENIED Redis is running in protected mode because protected mode is enabled",

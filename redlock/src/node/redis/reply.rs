@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn info_is_read() {
+    fn the_fields_of_a_redis_info_reply_are_parsed() {
         let info = read(
             "# Server\r\nredis_version:7.0.15\r\nrun_id:abc\r\nuptime_in_seconds:-3\r\nserver_time_usec:999999\r\n\
              role:slave\r\naof_enabled:1\r\nmaxmemory_policy:allkeys-lru\r\ncluster_enabled:0\r\n",
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn each_field_of_info_may_be_missing_or_unreadable() {
+    fn missing_or_malformed_fields_of_redis_info_fall_back_to_defaults() {
         let info = read(
             "# Server\nrole:master\nuptime_in_seconds:soon\nserver_time_usec:\nmaxmemory_policy:\n",
         );
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_complete_response_of_the_script_lets_requests_succeed() {
+    fn an_incomplete_or_malformed_reply_of_the_lock_script_is_rejected() {
         let list =
             |numbers: &[i64]| Value::Array(numbers.iter().copied().map(Value::Int).collect());
         assert_eq!(
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn an_info_that_is_not_permitted_is_none_and_another_response_is_an_error() {
+    fn a_denied_info_reply_parses_as_none_and_a_malformed_one_as_an_error() {
         assert_eq!(info(&Value::Nil).unwrap(), None);
         assert!(info(&Value::Int(1)).is_err());
     }

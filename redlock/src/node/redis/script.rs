@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_script_fits_a_request_before_the_login() {
+    fn the_lock_script_fits_the_16_kib_limit_for_unauthenticated_requests() {
         assert!(script().len() < 16 * 1024, "{} bytes", script().len());
     }
 }

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn names_show_neither_user_nor_password_nor_database() {
+    fn a_node_name_omits_the_user_password_and_database_of_its_url() {
         let name_of = |url: &str| name(parse(url).unwrap().info.addr());
         assert_eq!(
             name_of("redis://me:secret@10.0.0.1:7000/3"),
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn unreadable_urls_are_named_without_their_password() {
+    fn the_error_for_an_invalid_url_shows_the_host_but_not_the_password() {
         for url in [
             "redis://me:s3cret@host:99999",
             "http://me:s3cret@host",
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn tls_without_the_feature_names_it() {
+    fn a_tls_url_without_the_tls_feature_fails_with_an_error_naming_the_feature() {
         assert!(
             check("rediss://host", false)
                 .unwrap_err()
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_without_a_scheme_are_shown_with_one() {
+    fn the_error_for_a_malformed_node_url_suggests_the_correct_form() {
         for (url, expected) in [
             ("127.0.0.1:6379", "expected redis://127.0.0.1:6379"),
             ("localhost:6379", "expected redis://localhost:6379"),

@@ -5,6 +5,6 @@ use crate::support::in_container;
 
 /// Valkey now has its own implementation of scripts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn valkey_9() {
+async fn the_simulated_node_gives_the_same_replies_as_valkey_9() {
     compare(in_container("valkey/valkey:9", "valkey-server").await).await;
 }

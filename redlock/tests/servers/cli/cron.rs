@@ -73,7 +73,7 @@ async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
 }
 
 #[tokio::test]
-async fn a_skip_without_a_known_holder_has_a_warning() {
+async fn run_warns_when_it_skips_a_job_although_no_client_holds_a_majority() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for key in ["job", "job:0"] {
         command(&servers[0], &["SET", key, "a crashed host", "EX", "600"]).await;
@@ -90,7 +90,7 @@ async fn a_skip_without_a_known_holder_has_a_warning() {
 }
 
 #[tokio::test]
-async fn skipping_waits_for_nodes_but_not_for_the_holder() {
+async fn run_if_held_skip_waits_for_quarantined_nodes_but_not_for_the_holder() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();
     let skipped = output(script(&servers, &["--if-held", "skip", "--json"], "exit 3")).await;
@@ -132,7 +132,7 @@ async fn a_job_that_won_two_nodes_of_three_does_not_run_again_after_one_restarts
 }
 
 #[tokio::test]
-async fn a_reader_waits_for_a_place_in_a_full_list_and_does_not_skip() {
+async fn a_shared_run_waits_instead_of_skipping_when_the_reader_limit_is_reached() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let list_readers = async |count: usize| {
         let readers: String = (0..count).map(|it| format!("\nhost:{it}\n0")).collect();

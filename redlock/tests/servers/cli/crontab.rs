@@ -56,7 +56,7 @@ async fn a_host_that_reaches_the_nodes_late_skips_the_job() {
 }
 
 #[tokio::test]
-async fn a_crash_of_the_first_host_does_not_free_the_job() {
+async fn a_cron_job_does_not_run_again_elsewhere_after_its_host_crashes() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
     let notes = Notes::new();
@@ -72,7 +72,7 @@ async fn a_crash_of_the_first_host_does_not_free_the_job() {
 }
 
 #[tokio::test]
-async fn skipping_warns_if_the_wait_outlasts_the_lock() {
+async fn run_if_held_skip_warns_when_wait_is_longer_than_at_least() {
     let servers = RedisServer::fleet(1).await.unwrap();
     for (options, warns) in [
         ("--if-held skip --at-least 5s --wait 2m", true),
@@ -109,7 +109,7 @@ async fn a_job_that_hangs_one_night_is_ended_and_runs_again_the_next() {
 }
 
 #[tokio::test]
-async fn the_timer_and_the_help_have_the_flags_of_the_crontab() {
+async fn the_systemd_example_and_the_help_match_the_documented_crontab_line() {
     let page = Document::read("redlock/docs/command.md");
     let crontab = &page.in_language("crontab").next().unwrap().text;
     let (_, line) = crontab.split_once("/usr/local/bin/").unwrap();

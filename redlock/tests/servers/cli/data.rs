@@ -27,7 +27,7 @@ async fn has_data(server: &RedisServer) -> bool {
 }
 
 #[tokio::test]
-async fn a_job_whose_name_is_data_is_refused_and_never_skipped_in_silence() {
+async fn run_fails_and_never_skips_when_its_lock_key_holds_application_data() {
     let servers = with_data(2).await;
     for options in [
         &["--at-least", "5s", "--if-held", "skip"][..],
@@ -48,7 +48,7 @@ async fn a_job_whose_name_is_data_is_refused_and_never_skipped_in_silence() {
 }
 
 #[tokio::test]
-async fn no_command_prints_or_deletes_data_unless_it_is_told_to() {
+async fn inspect_and_release_show_or_delete_application_data_only_with_include_data() {
     for count in [1, 3] {
         let servers = with_data(count).await;
         for args in [
@@ -80,7 +80,7 @@ async fn no_command_prints_or_deletes_data_unless_it_is_told_to() {
 }
 
 #[tokio::test]
-async fn data_on_one_node_of_three_does_not_hide_the_holder() {
+async fn run_still_skips_a_held_lock_when_one_node_has_application_data_at_its_key() {
     let servers = with_data(1).await;
     let _held = manager(&servers).lock("report").await.unwrap();
     let skip = ["run", "report", "--if-held", "skip", "--", "false"];
@@ -88,7 +88,7 @@ async fn data_on_one_node_of_three_does_not_hide_the_holder() {
 }
 
 #[tokio::test]
-async fn the_messages_of_the_library_do_not_show_data() {
+async fn lock_errors_and_inspections_do_not_reveal_application_data() {
     let servers = with_data(3).await;
     let redlock = manager(&servers);
     let error = redlock.try_lock("report").await.unwrap_err();
@@ -103,7 +103,7 @@ async fn the_messages_of_the_library_do_not_show_data() {
 }
 
 #[tokio::test]
-async fn data_on_one_node_and_a_dead_node_are_both_named() {
+async fn run_reports_both_a_key_with_application_data_and_a_dead_node() {
     let servers = with_data(1).await;
     let (dead, _reserved) = closed_port();
     let nodes = format!("{},{},redis://{dead}", servers[0].url(), servers[1].url());
@@ -124,7 +124,7 @@ async fn data_on_one_node_and_a_dead_node_are_both_named() {
 }
 
 #[tokio::test]
-async fn data_on_the_slowest_node_is_named_beside_a_dead_node_and_another_attempt() {
+async fn run_reports_application_data_even_when_its_node_responds_last() {
     let servers = with_data(1).await;
     command(&servers[1], &["SET", "report", "theirs", "EX", "600"]).await;
     let slow = Proxy::start(servers[0].addr()).await;
@@ -146,7 +146,7 @@ fn closed_port() -> (SocketAddr, TcpSocket) {
 }
 
 #[tokio::test]
-async fn a_job_that_may_be_skipped_waits_for_a_node_beside_data() {
+async fn run_if_held_skip_waits_for_a_dead_node_when_another_has_application_data() {
     let servers = with_data(1).await;
     servers[2].kill().await.unwrap();
     let args = ["run", "report", "--if-held", "skip", "--", "echo", "done"];
@@ -160,7 +160,7 @@ async fn a_job_that_may_be_skipped_waits_for_a_node_beside_data() {
 }
 
 #[tokio::test]
-async fn a_key_of_another_type_is_named_and_kept() {
+async fn commands_report_a_key_of_the_wrong_type_and_do_not_delete_it() {
     let servers = RedisServer::fleet(1).await.unwrap();
     command(&servers[0], &["HSET", "h", "a", "b"]).await;
     for args in [

@@ -21,7 +21,7 @@ async fn nodes() -> (Vec<RedisServer>, String) {
 
 /// Each page gets new servers, and no setting that it does not show.
 #[tokio::test]
-async fn the_commands_of_all_pages_work_on_servers_that_have_just_started() {
+async fn the_documented_shell_examples_work_on_freshly_started_servers() {
     let programs = Path::new(env!("CARGO_BIN_EXE_redlock"))
         .parent()
         .unwrap()
@@ -35,7 +35,7 @@ async fn the_commands_of_all_pages_work_on_servers_that_have_just_started() {
 }
 
 #[tokio::test]
-async fn servers_and_their_users_can_be_set_up_as_the_manual_says() {
+async fn run_works_with_the_documented_redis_config_and_acl_user() {
     let page = Document::read("redlock/docs/operating.md");
     let blocks: Vec<_> = page.in_language("text").map(|block| &block.text).collect();
     let [settings, user] = blocks[..] else {

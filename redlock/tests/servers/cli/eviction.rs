@@ -16,7 +16,7 @@ async fn evict(server: &RedisServer) {
 }
 
 #[tokio::test]
-async fn only_the_host_that_keeps_a_lock_beyond_its_ttl_warns() {
+async fn run_warns_of_an_eviction_policy_only_when_it_keeps_a_lock_beyond_its_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
     evict(&servers[2]).await;
     for (options, job, status, warns) in [
@@ -36,7 +36,7 @@ async fn only_the_host_that_keeps_a_lock_beyond_its_ttl_warns() {
 }
 
 #[tokio::test]
-async fn a_lock_that_a_full_node_has_evicted_is_lost_with_that_cause() {
+async fn run_names_the_eviction_policy_when_a_full_node_evicts_its_lock() {
     let servers = RedisServer::fleet(1).await.unwrap();
     evict(&servers[0]).await;
     let notes = Notes::new();

@@ -52,7 +52,7 @@ impl Standby {
 }
 
 #[tokio::test]
-async fn behind_sentinel() {
+async fn a_waiting_run_survives_a_sentinel_failover_and_gets_the_lock() {
     let [primary, replica] = primary_and_replica().await;
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let standby = Standby::start(&sentinel.service_url(), &primary, &replica).await;
@@ -66,7 +66,7 @@ async fn behind_sentinel() {
 
 /// The first shard has the slot of `job`, and is the first host of the URL.
 #[tokio::test]
-async fn on_a_cluster() {
+async fn a_waiting_run_survives_a_cluster_failover_and_gets_the_lock() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
     let primary = &cluster.shards()[0];
@@ -79,7 +79,7 @@ async fn on_a_cluster() {
 
 /// The old primary keeps its connections, and responds with `MOVED` until the address leads to the new one.
 #[tokio::test]
-async fn on_a_cluster_of_one_shard_behind_one_address() {
+async fn a_waiting_run_survives_the_failover_of_a_single_shard_behind_a_proxy() {
     let mut cluster = RedisCluster::of_one_shard().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
     let primary = &cluster.shards()[0];

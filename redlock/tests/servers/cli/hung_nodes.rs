@@ -5,7 +5,7 @@ use testkit::RedisServer;
 use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
 
 #[tokio::test]
-async fn only_a_release_without_a_quorum_is_reported() {
+async fn run_warns_of_hung_nodes_only_when_its_release_misses_the_quorum() {
     for (hung, warns) in [(1, false), (2, true)] {
         let servers = RedisServer::fleet(3).await.unwrap();
         let notes = Notes::new();
@@ -27,7 +27,7 @@ async fn only_a_release_without_a_quorum_is_reported() {
 }
 
 #[tokio::test]
-async fn a_node_that_hangs_from_the_start_is_not_reported_by_a_host_that_runs_or_skips() {
+async fn run_stays_silent_about_one_hung_node_whether_it_runs_or_skips_the_job() {
     let servers = RedisServer::fleet(3).await.unwrap();
     servers[0].pause().await.unwrap();
     let skip = ["--if-held", "skip"];

@@ -57,7 +57,7 @@ async fn a_lock_that_depends_on_a_dead_node_is_unknown_and_can_be_released() {
 }
 
 #[tokio::test]
-async fn inspect_names_held_slots_and_readers() {
+async fn inspect_lists_the_held_semaphore_slots_and_the_readers_of_a_lock() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let _slots = manager(&servers)
         .lock(["render:0", "render:63"])

@@ -44,7 +44,7 @@ async fn list_prints_a_line_for_each_lock_and_reports_nodes_that_are_down() {
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn a_list_that_cannot_be_written_is_a_failure() {
+async fn list_exits_with_71_when_its_output_cannot_be_written() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let full_disk = std::fs::File::options().write(true).open("/dev/full");
     let mut list = redlock(&servers, &["list", "--json"]);
@@ -85,7 +85,7 @@ async fn watch_prints_each_state_and_never_subscribes() {
 }
 
 #[tokio::test]
-async fn watch_does_not_print_data_and_ends_with_its_reader() {
+async fn watch_hides_application_data_and_exits_when_its_output_pipe_closes() {
     let servers = RedisServer::fleet(1).await.unwrap();
     command(&servers[0], &["SET", "report", "private"]).await;
     let mut watch = redlock(&servers, &["watch", "report"]).spawn().unwrap();
@@ -102,7 +102,7 @@ async fn watch_does_not_print_data_and_ends_with_its_reader() {
 }
 
 #[tokio::test]
-async fn names_and_prefixes_that_no_lock_can_have_are_refused() {
+async fn watch_and_list_reject_an_invalid_lock_name_or_prefix_with_exit_64() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let long = "x".repeat(1025);
     for args in [["watch", ""], ["watch", &long], ["list", &long]] {

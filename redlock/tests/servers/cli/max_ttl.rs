@@ -6,7 +6,7 @@ use crate::support::cli::{assert_status, output, redlock, script, stderr, stdout
 use crate::support::command;
 
 #[tokio::test]
-async fn commands_that_only_look_do_not_lock_other_clients_out() {
+async fn inspect_release_and_preflight_do_not_store_their_max_ttl_on_the_nodes() {
     let servers = RedisServer::fleet(1).await.unwrap();
     for args in [
         &["inspect", "job"][..],
@@ -21,7 +21,7 @@ async fn commands_that_only_look_do_not_lock_other_clients_out() {
 }
 
 #[tokio::test]
-async fn a_quarantine_by_the_max_ttl_of_another_client_says_so_and_how_to_end_it() {
+async fn a_quarantine_error_names_another_clients_max_ttl_and_the_key_to_delete() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let long = ["run", "job", "--max-ttl", "24h", "--", "true"];
     assert_status(&output(redlock(&servers, &long)).await, 0);
@@ -59,7 +59,7 @@ async fn advice(servers: &[RedisServer], options: &[&str], status: i32) -> Vec<S
 }
 
 #[tokio::test]
-async fn advice_on_lease_times_works_as_it_stands() {
+async fn the_ttl_flags_that_run_suggests_in_its_messages_work_as_printed() {
     let servers = RedisServer::fleet(1).await.unwrap();
     // The last field has the options that stay beside the advice.
     let cases: [(&[&str], i32, usize); 5] = [
@@ -80,7 +80,7 @@ async fn advice_on_lease_times_works_as_it_stands() {
 }
 
 #[tokio::test]
-async fn the_variable_sets_the_longest_lease_unless_the_flag_does() {
+async fn max_ttl_comes_from_the_flag_or_else_from_its_environment_variable() {
     let servers = RedisServer::fleet(1).await.unwrap();
     for (options, told) in [
         (&["--ttl", "40s"], "60000"),

@@ -76,7 +76,7 @@ async fn a_run_with_several_names_says_which_one_is_held() {
 }
 
 #[tokio::test]
-async fn the_advice_on_a_foreign_key_allows_for_the_lock_of_another_library() {
+async fn errors_about_a_foreign_key_warn_that_it_may_be_another_librarys_lock() {
     let servers = RedisServer::fleet(1).await.unwrap();
     command(&servers[0], &["SET", "lasting", "theirs"]).await;
     command(&servers[0], &["HSET", "hash", "theirs", "1"]).await;
@@ -97,7 +97,7 @@ async fn the_advice_on_a_foreign_key_allows_for_the_lock_of_another_library() {
 }
 
 #[tokio::test]
-async fn the_error_of_a_fresh_node_names_the_flag_that_skips_the_wait() {
+async fn the_error_for_a_freshly_started_node_suggests_restart_guard_off() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let line = "run job --restart-guard 600 --wait 0 -- true";
     let said = said(&servers, line, 69).await;
@@ -105,7 +105,7 @@ async fn the_error_of_a_fresh_node_names_the_flag_that_skips_the_wait() {
 }
 
 #[tokio::test]
-async fn run_and_preflight_warn_of_an_ignored_parameter() {
+async fn run_and_preflight_warn_of_an_ignored_url_parameter() {
     let server = RedisServer::start().await.unwrap();
     let url = server.url() + "?socket_timeout=5";
     let run = against(&url, &["run", "job", "--", "true"]).await;
@@ -120,7 +120,7 @@ async fn run_and_preflight_warn_of_an_ignored_parameter() {
 }
 
 #[tokio::test]
-async fn a_plain_url_of_a_sentinel_gets_our_form_whatever_the_sentinel_rejects() {
+async fn a_plain_url_to_a_sentinel_suggests_the_sentinel_scheme_even_if_login_fails() {
     let password = ENDS.concat();
     let open = Sentinel::start("").await.unwrap();
     let guarded = Sentinel::start(&format!("requirepass {password}"))
@@ -157,7 +157,7 @@ async fn preflight_notices_one_cluster_that_is_listed_three_times() {
 }
 
 #[tokio::test]
-async fn preflight_tells_servers_without_info_apart_by_a_key() {
+async fn preflight_detects_duplicate_servers_even_without_the_info_permission() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let mut urls = Vec::new();
     for server in &servers {

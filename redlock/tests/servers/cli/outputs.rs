@@ -86,7 +86,7 @@ impl Fault {
 }
 
 #[tokio::test]
-async fn no_output_keeps_a_lock_delays_a_job_or_blocks_a_signal() {
+async fn blocked_closed_or_full_output_does_not_stop_run_from_releasing_or_exiting() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let causes = [
         Cause::JobExits,
@@ -174,7 +174,7 @@ async fn until_subscribed(server: &RedisServer, name: &str) {
 }
 
 #[tokio::test]
-async fn a_slow_reader_gets_every_line() {
+async fn run_delivers_all_its_events_to_a_slow_reader_of_stderr() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let job = format!("echo ran > {}", notes.quoted("log"));
@@ -191,7 +191,7 @@ async fn a_slow_reader_gets_every_line() {
 }
 
 #[tokio::test]
-async fn a_result_that_cannot_be_printed_is_71_unless_its_reader_is_gone() {
+async fn commands_exit_71_on_a_full_disk_0_on_a_closed_pipe_and_obey_sigterm_if_blocked() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let _listed = manager(&servers).lock("listed").await.unwrap();
     let commands = || {

@@ -60,7 +60,7 @@ async fn preflight_shows_which_nodes_vote() {
 }
 
 #[tokio::test]
-async fn strict_fails_on_a_warning_although_a_quorum_votes() {
+async fn preflight_strict_fails_on_a_warning_although_a_quorum_votes() {
     let servers = RedisServer::fleet(3).await.unwrap();
     json(&servers, &["preflight", "--strict"], 0).await;
     servers[0].kill().await.unwrap();

@@ -6,7 +6,7 @@ use crate::support::cli::{Notes, assert_status, ended, script, state};
 use crate::support::lock_keys;
 
 #[tokio::test]
-async fn a_loss_reaches_everything_a_script_has_started() {
+async fn losing_the_lock_kills_every_descendant_process_of_the_job() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let pids = notes.quoted("pids");
@@ -50,7 +50,7 @@ async fn a_process_that_handles_sigterm_gets_the_grace_period() {
 }
 
 #[tokio::test]
-async fn what_a_command_leaves_behind_when_it_ends_by_itself_is_left_alone() {
+async fn a_background_process_survives_when_its_job_exits_normally() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let pid = notes.quoted("pid");
@@ -71,7 +71,7 @@ async fn what_a_command_leaves_behind_when_it_ends_by_itself_is_left_alone() {
 }
 
 #[tokio::test]
-async fn orphans_that_end_are_buried_while_the_command_goes_on() {
+async fn run_reaps_orphaned_processes_while_the_job_is_still_running() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!(

@@ -38,7 +38,7 @@ async fn release_needs_force_and_shows_the_holder() {
 }
 
 #[tokio::test]
-async fn release_takes_away_foreign_locks_and_what_never_expires() {
+async fn forced_release_with_include_data_deletes_a_foreign_key_without_expiry() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers {
         cli(server.addr(), &["SET", "redlock:job", "of-somebody"]).await;
@@ -62,7 +62,7 @@ async fn release_takes_away_foreign_locks_and_what_never_expires() {
 }
 
 #[tokio::test]
-async fn release_leaves_a_lock_that_changed_hands() {
+async fn forced_release_does_not_delete_a_lock_whose_holder_has_changed() {
     let server = RedisServer::start().await.unwrap();
     cli(server.addr(), &["SET", "job", "theirs"]).await;
     let script = include_str!("../../../src/bin/redlock/release.lua");
@@ -82,7 +82,7 @@ async fn release_leaves_a_lock_that_changed_hands() {
 }
 
 #[tokio::test]
-async fn release_needs_a_quorum() {
+async fn forced_release_fails_without_a_quorum_of_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let _held = manager(&servers).lock("job").await.unwrap();
     servers[0].pause().await.unwrap();
@@ -146,12 +146,12 @@ async fn release_from_afar(delays: [u64; 5]) -> (Option<i32>, bool) {
 }
 
 #[tokio::test]
-async fn a_holder_cannot_restore_its_lock_node_by_node() {
+async fn a_renewing_holder_cannot_restore_its_lock_during_a_slow_forced_release() {
     assert_eq!(release_from_afar([50; 5]).await, (Some(0), true));
 }
 
 #[tokio::test]
-async fn a_holder_that_keeps_its_lock_is_not_reported_as_released() {
+async fn forced_release_reports_success_only_if_the_holder_has_lost_the_lock() {
     let result = release_from_afar([0, 0, 60, 60, 120]).await;
     assert!(
         matches!(result, (Some(0), true) | (Some(75), false)),

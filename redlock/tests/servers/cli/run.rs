@@ -9,7 +9,7 @@ use crate::support::cli::{
 use crate::support::{SECOND, lock_keys};
 
 #[tokio::test]
-async fn the_command_gets_its_token_and_gives_its_status() {
+async fn run_passes_the_fencing_token_to_the_job_and_returns_its_exit_status() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let before = manager(&servers).lock("job").await.unwrap();
     let token = before.fence().get();
@@ -89,7 +89,7 @@ async fn several_resources_are_locked_all_or_none() {
 }
 
 #[tokio::test]
-async fn the_resource_can_stand_before_the_command() {
+async fn run_accepts_the_lock_name_as_a_positional_argument() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let args = [
         "run",
@@ -110,7 +110,7 @@ async fn the_resource_can_stand_before_the_command() {
 }
 
 #[tokio::test]
-async fn two_nodes_are_warned_of() {
+async fn run_warns_that_two_nodes_tolerate_no_more_failures_than_one() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let output = output(script(&servers, &[], "true")).await;
     assert_status(&output, 0);
@@ -121,7 +121,7 @@ async fn two_nodes_are_warned_of() {
 }
 
 #[tokio::test]
-async fn a_long_wait_is_explained() {
+async fn run_prints_the_holder_or_the_unavailable_nodes_during_a_long_wait() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();
     let waits = ["--wait", "2s"];
@@ -155,7 +155,7 @@ async fn a_long_wait_is_explained() {
 }
 
 #[tokio::test]
-async fn a_lock_held_by_another_client_is_75_and_the_command_never_starts() {
+async fn run_exits_with_75_and_never_starts_the_job_when_the_lock_is_held() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let _held = manager(&servers).lock("job").await.unwrap();
     for wait in ["0", "200ms"] {
@@ -178,7 +178,7 @@ async fn a_lock_held_by_another_client_is_75_and_the_command_never_starts() {
 }
 
 #[tokio::test]
-async fn a_lock_that_becomes_free_is_waited_for() {
+async fn run_waits_for_a_held_lock_and_starts_the_job_after_its_release() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();
     let child = script(&servers, &["--wait", "forever"], "exit 5")
@@ -190,7 +190,7 @@ async fn a_lock_that_becomes_free_is_waited_for() {
 }
 
 #[tokio::test]
-async fn nodes_that_are_down_are_69_each_with_its_cause() {
+async fn run_without_a_quorum_exits_with_69_and_reports_each_failed_node() {
     let servers = RedisServer::fleet(3).await.unwrap();
     servers[0].kill().await.unwrap();
     assert_status(&output(script(&servers, &["--wait", "0"], "true")).await, 0);
@@ -211,7 +211,7 @@ async fn nodes_that_are_down_are_69_each_with_its_cause() {
 }
 
 #[tokio::test]
-async fn nodes_that_hang_lose_the_lock_and_end_the_command_with_76() {
+async fn run_kills_the_job_and_exits_with_76_when_a_majority_of_nodes_hangs() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let notes = Notes::new();
     let work = format!("echo $$ > {}; exec sleep 300", notes.quoted("pid"));
@@ -234,7 +234,7 @@ async fn nodes_that_hang_lose_the_lock_and_end_the_command_with_76() {
 }
 
 #[tokio::test]
-async fn a_lock_held_for_too_long_is_lost() {
+async fn run_exits_with_76_when_the_job_exceeds_max_hold() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let output = output(script(
         &servers,
@@ -262,7 +262,7 @@ async fn a_lock_held_for_too_long_is_lost() {
 
 /// The command fills the pipe of standard error, and the test does not read it.
 #[tokio::test]
-async fn a_full_pipe_does_not_keep_the_command_alive_after_a_loss() {
+async fn a_full_stderr_pipe_does_not_keep_the_job_alive_after_the_lock_is_lost() {
     let (servers, notes) = (RedisServer::fleet(1).await.unwrap(), Notes::new());
     let work = format!(
         "head -c 2000000 /dev/zero >&2 & echo $$ > {}; {}",
@@ -277,7 +277,7 @@ async fn a_full_pipe_does_not_keep_the_command_alive_after_a_loss() {
 }
 
 #[tokio::test]
-async fn a_command_that_ends_after_its_lock_was_taken_is_76() {
+async fn run_exits_with_76_when_the_job_finishes_after_its_lock_was_taken_away() {
     let servers = RedisServer::fleet(1).await.unwrap();
     // The command ends before a renewal could notice the loss.
     let program = env!("CARGO_BIN_EXE_redlock");
@@ -296,7 +296,7 @@ async fn a_command_that_ends_after_its_lock_was_taken_is_76() {
 }
 
 #[tokio::test]
-async fn commands_that_cannot_be_started_have_a_shells_status() {
+async fn run_exits_with_127_or_126_when_the_job_cannot_be_started() {
     let servers = RedisServer::fleet(1).await.unwrap();
     for (program, status, reason) in [
         ("redlock-no-such-command", 127, "not found"),
@@ -314,7 +314,7 @@ async fn commands_that_cannot_be_started_have_a_shells_status() {
 }
 
 #[tokio::test]
-async fn events_are_json_and_leave_standard_output_to_the_command() {
+async fn run_writes_json_events_to_stderr_and_leaves_stdout_to_the_job() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let output = output(script(&servers, &["--json"], "echo $REDLOCK_FENCE")).await;
     let events: Vec<Value> = stderr(&output)

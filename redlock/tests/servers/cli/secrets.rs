@@ -15,7 +15,7 @@ const PREFLIGHT: [&str; 5] = [
 
 /// The answer of such a server is "unknown command 'HELLO', with args beginning with", followed by the password.
 #[tokio::test]
-async fn a_server_that_repeats_the_login_shows_no_password() {
+async fn a_password_that_the_server_echoes_in_an_error_is_not_printed() {
     let builder = RedisServer::builder()
         .arg("--rename-command")
         .arg("HELLO")
@@ -42,7 +42,7 @@ async fn a_server_that_repeats_the_login_shows_no_password() {
 }
 
 #[tokio::test]
-async fn a_server_without_auth_shows_no_password_behind_any_kind_of_url() {
+async fn no_url_scheme_leaks_the_password_when_the_server_lacks_the_auth_command() {
     let mut builder = RedisServer::builder();
     for command in ["HELLO", "AUTH"] {
         builder = builder.arg("--rename-command").arg(command).arg("");

@@ -39,7 +39,7 @@ async fn signals_are_passed_on_to_the_command() {
 }
 
 #[tokio::test]
-async fn redlock_dies_of_a_signal_that_it_passed_on_and_reports_another_as_128_and_its_number() {
+async fn run_dies_of_a_forwarded_signal_and_exits_with_128_plus_any_other_signal() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!("echo up > {}; exec sleep 300", notes.quoted("up"));
@@ -52,7 +52,7 @@ async fn redlock_dies_of_a_signal_that_it_passed_on_and_reports_another_as_128_a
 }
 
 #[tokio::test]
-async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
+async fn sigterm_ends_a_run_that_waits_for_a_lock_and_leaves_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();
     let child = script(&servers, &["--wait", "forever"], "true")
@@ -67,7 +67,7 @@ async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
 }
 
 #[tokio::test]
-async fn what_is_ignored_stays_ignored() {
+async fn run_and_its_job_keep_ignoring_a_sighup_that_the_caller_ignores() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!(
@@ -99,7 +99,7 @@ async fn what_is_ignored_stays_ignored() {
 }
 
 #[tokio::test]
-async fn sigpipe_has_its_default_action_although_the_caller_ignores_it() {
+async fn the_job_gets_the_default_sigpipe_action_although_the_caller_ignores_it() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let program = env!("CARGO_BIN_EXE_redlock");
     let caller = format!("trap '' PIPE; '{program}' run inner -- sh -c 'kill -PIPE $$'");
@@ -107,7 +107,7 @@ async fn sigpipe_has_its_default_action_although_the_caller_ignores_it() {
 }
 
 #[tokio::test]
-async fn both_stop_and_both_go_on() {
+async fn sigtstp_stops_run_and_its_job_and_sigcont_resumes_both() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     // The work is one long command. A shell that is stopped while it starts a short command does not appear as stopped.
@@ -127,7 +127,7 @@ async fn both_stop_and_both_go_on() {
 
 /// `script` runs the command in the foreground of a new terminal.
 #[tokio::test]
-async fn in_a_terminal_the_command_can_be_typed_to_and_gets_one_interrupt() {
+async fn a_job_in_a_terminal_reads_keyboard_input_and_gets_ctrl_c_once() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let log = notes.quoted("log");
@@ -165,7 +165,7 @@ async fn in_a_terminal_the_command_can_be_typed_to_and_gets_one_interrupt() {
 }
 
 #[tokio::test]
-async fn the_wait_for_nodes_that_are_down_can_be_ended_too() {
+async fn sigint_ends_a_run_that_waits_for_unreachable_nodes() {
     let mut command = bare(&["run", "-r", "job", "--wait", "forever", "--", "true"]);
     let child = command
         .env("REDLOCK_NODES", "redis://127.0.0.1:1")

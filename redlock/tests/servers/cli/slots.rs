@@ -11,7 +11,7 @@ use crate::support::{SECOND, lock_keys};
 const SHOW: &str = "echo $REDLOCK_SLOT $REDLOCK_RESOURCE";
 
 #[tokio::test]
-async fn each_job_gets_its_own_slot_and_one_more_waits() {
+async fn run_with_slots_gives_each_job_its_own_slot_and_makes_extra_jobs_wait() {
     let (servers, notes) = (RedisServer::fleet(3).await.unwrap(), Notes::new());
     let job = format!("{SHOW} >>{}; {}", notes.quoted("jobs"), notes.until_end());
     let options = ["--slots", "2", "--wait", "forever"];
@@ -42,7 +42,7 @@ async fn each_job_gets_its_own_slot_and_one_more_waits() {
 }
 
 #[tokio::test]
-async fn skip_takes_a_free_slot_and_at_least_keeps_only_that_one() {
+async fn run_with_slots_keeps_one_slot_for_at_least_and_skips_only_if_all_are_held() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let options = "--slots 2 --if-held skip --at-least 5m --max-ttl 5m --json";
     let options: Vec<_> = options.split(' ').collect();
@@ -63,7 +63,7 @@ async fn skip_takes_a_free_slot_and_at_least_keeps_only_that_one() {
 }
 
 #[tokio::test]
-async fn the_slot_of_a_killed_holder_comes_back() {
+async fn the_semaphore_slot_of_a_killed_run_becomes_free_again() {
     let (servers, notes) = (RedisServer::fleet(3).await.unwrap(), Notes::new());
     let redlock = manager(&servers);
     let _other = redlock.lock("job:0").await.unwrap();
@@ -103,7 +103,7 @@ async fn shared_jobs_run_together_and_never_beside_a_writer() {
 }
 
 #[tokio::test]
-async fn at_least_keeps_writers_out_after_a_shared_job() {
+async fn a_shared_run_with_at_least_blocks_writers_after_its_job_ends() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let options = ["--shared", "--at-least", "5m", "--max-ttl", "5m"];
     assert_status(&output(script(&servers, &options, "true")).await, 0);
@@ -115,7 +115,7 @@ async fn at_least_keeps_writers_out_after_a_shared_job() {
 }
 
 #[tokio::test]
-async fn bad_input_is_named_with_what_is_allowed() {
+async fn run_rejects_invalid_slots_or_owner_options_with_the_allowed_values() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let cases: [(&[&str], &[&str]); 8] = [
         (&["a", "--slots", "0"], &["--slots", "'0'", "1 to 64"]),
@@ -145,7 +145,7 @@ async fn bad_input_is_named_with_what_is_allowed() {
 }
 
 #[tokio::test]
-async fn a_nested_run_without_slots_has_no_slot() {
+async fn a_nested_run_without_slots_does_not_inherit_the_slot_variable() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let program = env!("CARGO_BIN_EXE_redlock");
     let inner = format!("'{program}' run inner -- sh -c 'echo ${{REDLOCK_SLOT-unset}}'");

@@ -6,7 +6,7 @@ use crate::support::cli::{assert_status, output, stderr, stdout};
 use crate::support::jobs::Jobs;
 
 #[tokio::test]
-async fn a_script_without_a_first_line_for_its_interpreter_runs() {
+async fn run_executes_a_script_that_has_no_shebang_line() {
     let server = RedisServer::builder().start().await.unwrap();
     let jobs = Jobs::new(&server.url());
     jobs.write("plain", "echo \"$#: $1\"; exit 3\n");
@@ -21,7 +21,7 @@ async fn a_script_without_a_first_line_for_its_interpreter_runs() {
 }
 
 #[tokio::test]
-async fn a_script_that_cannot_start_is_refused_with_its_cause() {
+async fn run_exits_with_126_and_the_cause_when_a_script_cannot_be_executed() {
     let server = RedisServer::builder().start().await.unwrap();
     let jobs = Jobs::new(&server.url());
     jobs.write("job", "");
@@ -41,7 +41,7 @@ async fn a_script_that_cannot_start_is_refused_with_its_cause() {
 }
 
 #[tokio::test]
-async fn the_command_has_the_files_and_signal_settings_of_its_caller() {
+async fn the_job_inherits_the_file_descriptors_and_signal_settings_of_the_caller() {
     let server = RedisServer::builder().start().await.unwrap();
     let jobs = Jobs::new(&server.url());
     jobs.write("input", "typed\n");
@@ -100,7 +100,7 @@ async fn a_command_that_cannot_start_keeps_no_lock_and_makes_no_other_host_skip(
 }
 
 #[tokio::test]
-async fn a_command_that_has_started_keeps_its_lock_whatever_its_status() {
+async fn run_with_at_least_keeps_the_lock_even_if_the_started_job_exits_with_127() {
     let server = RedisServer::start().await.unwrap();
     let jobs = Jobs::new(&server.url());
     jobs.write("plain", "exit 127\n");
@@ -110,7 +110,7 @@ async fn a_command_that_has_started_keeps_its_lock_whatever_its_status() {
 }
 
 #[tokio::test]
-async fn a_host_without_the_interpreter_behind_env_leaves_the_job_to_another() {
+async fn run_takes_no_lock_when_the_interpreter_of_an_env_shebang_is_missing() {
     let server = RedisServer::start().await.unwrap();
     let jobs = Jobs::new(&server.url());
     for (first_line, status) in [

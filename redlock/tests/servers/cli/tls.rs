@@ -9,7 +9,7 @@ use crate::support::tls::TlsServer;
 use crate::support::users::{Expected, against, both_do};
 
 #[tokio::test]
-async fn a_certificate_that_is_an_authority_is_refused_with_the_way_to_make_another() {
+async fn a_ca_certificate_as_the_server_certificate_is_rejected_with_a_fix() {
     let tls = TlsServer::with(IsCa::Ca(BasicConstraints::Unconstrained), "no").await;
     let advice = Expected::Refused("-addext basicConstraints=CA:FALSE");
     both_do("an authority", &tls.url, &["--cacert", &tls.cert], advice).await;
@@ -25,14 +25,14 @@ async fn insecure_accepts_any_certificate_with_a_warning() {
 }
 
 #[tokio::test]
-async fn an_unknown_authority_is_refused_until_cacert_names_it() {
+async fn a_certificate_of_an_unknown_ca_is_rejected_unless_cacert_is_given() {
     let tls = TlsServer::start().await;
     both_do("unknown", &tls.url, &[], Expected::Refused("--cacert")).await;
     both_do("known", &tls.url, &["--cacert", &tls.cert], Expected::Works).await;
 }
 
 #[tokio::test]
-async fn every_command_can_show_a_client_certificate() {
+async fn run_preflight_and_release_can_present_a_tls_client_certificate() {
     let tls = TlsServer::with(IsCa::NoCa, "yes").await;
     let files = [
         "--cacert", &tls.cert, "--cert", &tls.cert, "--key", &tls.key,
@@ -51,7 +51,7 @@ async fn every_command_can_show_a_client_certificate() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_no_use_is_refused_with_its_option() {
+async fn an_unusable_tls_file_or_option_is_rejected_as_a_usage_error() {
     let (tls, other) = (TlsServer::start().await, TlsServer::start().await);
     let plain = tls.server.url();
     for (url, options, words) in [
@@ -90,7 +90,7 @@ async fn a_file_that_is_no_use_is_refused_with_its_option() {
 }
 
 #[tokio::test]
-async fn the_wrong_scheme_is_refused_with_the_other_one() {
+async fn a_tls_mismatch_between_url_and_server_fails_and_suggests_the_right_scheme() {
     let (tls, plain) = (
         TlsServer::start().await,
         RedisServer::start().await.unwrap(),
@@ -163,7 +163,7 @@ async fn standby_takes_over_after(change: impl FnOnce(&TlsServer, [&str; 2])) {
 }
 
 #[tokio::test]
-async fn a_standby_says_when_the_nodes_fail_and_connects_with_renewed_files() {
+async fn a_waiting_run_reports_an_outage_and_reconnects_with_rotated_certificates() {
     let renewed = TlsServer::start().await;
     standby_takes_over_after(|tls, [cert, key]| {
         for path in [cert, &tls.cert] {
@@ -177,7 +177,7 @@ async fn a_standby_says_when_the_nodes_fail_and_connects_with_renewed_files() {
 }
 
 #[tokio::test]
-async fn files_that_are_gone_or_half_written_leave_the_last_certificates_in_use() {
+async fn a_reconnect_uses_the_last_good_certificates_if_the_files_are_gone_or_broken() {
     standby_takes_over_after(|_, [cert, key]| {
         std::fs::remove_file(cert).unwrap();
         std::fs::write(key, "-----BEGIN").unwrap();

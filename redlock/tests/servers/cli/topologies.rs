@@ -52,7 +52,7 @@ async fn is_rejected(url: &str, options: &[&str], words: &str) {
 }
 
 #[tokio::test]
-async fn a_cluster_with_tls_and_a_password() {
+async fn subcommands_work_on_a_tls_cluster_and_report_wrong_credentials() {
     let SecureCluster {
         url, certificate, ..
     } = &SecureCluster::start().await;
@@ -76,7 +76,7 @@ async fn a_cluster_with_tls_and_a_password() {
 }
 
 #[tokio::test]
-async fn sentinel_with_tls_and_passwords() {
+async fn subcommands_work_through_tls_sentinels_and_report_wrong_credentials() {
     let SecureSentinel { url, primary, .. } = &SecureSentinel::start().await;
     subcommands_work(url, &primary.cert).await;
     let trust = ["--cacert", &primary.cert];
@@ -108,7 +108,7 @@ async fn sentinel_with_tls_and_passwords() {
 }
 
 #[tokio::test]
-async fn a_plain_server_behind_either_url_is_named() {
+async fn a_cluster_or_sentinel_url_to_a_plain_server_suggests_the_redis_scheme() {
     let server = RedisServer::start().await.unwrap();
     let address = server.addr();
     for url in [

@@ -14,12 +14,12 @@ async fn server_without(command: &str) -> RedisServer {
 }
 
 #[tokio::test]
-async fn the_user_of_the_guide_with_each_permission_missing_in_turn() {
+async fn run_and_preflight_fail_warn_or_work_as_expected_for_each_missing_acl_rule() {
     each_rule_of_the_guide(&RedisServer::start().await.unwrap()).await;
 }
 
 #[tokio::test]
-async fn users_who_may_only_read_or_only_use_some_keys() {
+async fn run_and_preflight_report_an_acl_user_who_cannot_write_the_needed_keys() {
     let server = RedisServer::start().await.unwrap();
     restricted_users(&server).await;
     // Read-only key patterns came with Redis 7.
@@ -30,7 +30,7 @@ async fn users_who_may_only_read_or_only_use_some_keys() {
 }
 
 #[tokio::test]
-async fn a_server_without_script() {
+async fn run_preflight_and_release_work_on_a_server_without_the_script_command() {
     let server = server_without("SCRIPT").await;
     both_do("no SCRIPT", &server.url(), &[], Expected::Works).await;
     let _held = manager(std::slice::from_ref(&server))
@@ -45,7 +45,7 @@ async fn a_server_without_script() {
 }
 
 #[tokio::test]
-async fn a_server_without_a_command_of_the_script() {
+async fn run_and_preflight_fail_and_name_pexpire_when_the_server_lacks_it() {
     let server = server_without("PEXPIRE").await;
     both_do(
         "no PEXPIRE",
@@ -57,7 +57,7 @@ async fn a_server_without_a_command_of_the_script() {
 }
 
 #[tokio::test]
-async fn a_server_without_resp3_sends_no_notices() {
+async fn run_works_and_preflight_warns_of_no_release_notices_without_resp3() {
     let server = server_without("HELLO").await;
     both_do(
         "no HELLO",
@@ -70,7 +70,7 @@ async fn a_server_without_resp3_sends_no_notices() {
 
 /// A replica may be promoted, so `run` waits for it as long as it is told to.
 #[tokio::test]
-async fn a_replica() {
+async fn run_and_preflight_fail_on_a_replica_and_report_its_role() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let port = servers[0].port().to_string();
     command(&servers[1], &["REPLICAOF", "127.0.0.1", &port]).await;
@@ -86,7 +86,7 @@ async fn a_replica() {
 }
 
 #[tokio::test]
-async fn the_address_of_a_sentinel() {
+async fn run_and_preflight_reject_a_plain_url_to_a_sentinel_and_print_the_right_url() {
     let primary = RedisServer::start().await.unwrap();
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let advice = format!(
@@ -97,7 +97,7 @@ async fn the_address_of_a_sentinel() {
 }
 
 #[tokio::test]
-async fn one_shard_of_a_cluster_gets_the_same_answer_each_time() {
+async fn preflight_consistently_rejects_a_plain_url_to_one_shard_of_a_cluster() {
     let cluster = testkit::RedisCluster::start().await.unwrap();
     let shards = cluster.shards();
     // The slot of `job` is 2906, and that of `{a}` is 15495.

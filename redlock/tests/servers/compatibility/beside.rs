@@ -24,7 +24,8 @@ async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn jobs_of_both_versions_never_overlap_and_their_tokens_grow() -> anyhow::Result<()> {
+async fn jobs_of_an_old_and_the_current_version_never_overlap_and_tokens_grow() -> anyhow::Result<()>
+{
     const JOB: &str = "echo $REDLOCK_FENCE >>jobs; sleep 0.02; echo $REDLOCK_FENCE >>jobs";
     let (_servers, urls) = nodes().await?;
     let folder = tempfile::tempdir()?;
@@ -51,8 +52,8 @@ async fn jobs_of_both_versions_never_overlap_and_their_tokens_grow() -> anyhow::
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn tokens_grow_while_both_versions_take_turns_and_short_counters_expire() -> anyhow::Result<()>
-{
+async fn tokens_grow_while_old_and_current_versions_alternate_and_counters_expire()
+-> anyhow::Result<()> {
     let (servers, urls) = nodes().await?;
     let (old, present) = (programs::of_release("redlock")?, manager(&urls));
     let mut tokens = Vec::new();
@@ -77,7 +78,8 @@ async fn tokens_grow_while_both_versions_take_turns_and_short_counters_expire() 
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn each_version_listens_on_the_channel_where_the_other_publishes() -> anyhow::Result<()> {
+async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases()
+-> anyhow::Result<()> {
     const CHANNEL: &str = "redlock:released:job";
     let (servers, urls) = nodes().await?;
     let (old, present) = (programs::of_release("redlock")?, manager(&urls));
@@ -170,7 +172,8 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn a_nightly_job_runs_once_on_hosts_of_both_versions() -> anyhow::Result<()> {
+async fn a_nightly_job_runs_once_across_hosts_of_an_old_and_the_current_version()
+-> anyhow::Result<()> {
     let release = programs::of_release("redlock")?;
     let mut help = locks::command(&release, &[]);
     help.args(["run", "--help"]);

@@ -15,7 +15,7 @@ fn holder(error: &LockError) -> Option<&str> {
 }
 
 #[tokio::test]
-async fn contention_names_the_holder_and_the_rest_of_its_lease() {
+async fn a_contention_error_names_the_holder_and_its_remaining_lease_time() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let one = over(&servers).owner("10.0.0.7:8080").build().unwrap();
     let other = connected(&servers).await;
@@ -77,7 +77,7 @@ async fn the_holder_is_unknown_while_no_client_has_a_quorum() {
 }
 
 #[tokio::test]
-async fn an_outage_is_no_contention_and_fresh_nodes_say_when_they_vote() {
+async fn outages_are_not_contention_and_only_quarantined_nodes_give_a_retry_time() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let guarded = over(&servers)
         .restart_guard(RestartGuard::MaxTtl)

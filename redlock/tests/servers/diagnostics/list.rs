@@ -18,7 +18,7 @@ fn names(listing: &Listing) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn held_locks_are_found_among_100_000_counters_in_small_steps_and_with_a_node_down() {
+async fn list_scans_for_held_locks_among_100_000_counters_even_with_a_node_down() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers {
         for part in 0..10 {
@@ -50,7 +50,7 @@ async fn held_locks_are_found_among_100_000_counters_in_small_steps_and_with_a_n
 }
 
 #[tokio::test]
-async fn a_prefix_is_taken_literally_and_names_may_have_braces() {
+async fn list_matches_its_prefix_literally_and_handles_names_with_braces() {
     let server = RedisServer::start().await.unwrap();
     let builder = unguarded().nodes([server.url()]).key_prefix("[app]*");
     let redlock = builder.build().unwrap();
@@ -67,7 +67,7 @@ async fn a_prefix_is_taken_literally_and_names_may_have_braces() {
 }
 
 #[tokio::test]
-async fn data_and_locks_of_other_languages_are_not_listed() {
+async fn list_omits_application_data_and_locks_of_other_libraries() {
     let server = RedisServer::start().await.unwrap();
     let redlock = connected(std::slice::from_ref(&server)).await;
     redlock
@@ -83,7 +83,7 @@ async fn data_and_locks_of_other_languages_are_not_listed() {
 }
 
 #[tokio::test]
-async fn a_user_who_may_not_scan_is_told_so() {
+async fn list_fails_with_an_auth_error_when_the_user_may_not_run_scan() {
     let server = RedisServer::start().await.unwrap();
     let user = [
         "ACL", "SETUSER", "locks", "on", ">secret", "~*", "&*", "+@all", "-scan",

@@ -49,7 +49,7 @@ async fn the_log_warns_when_a_connected_node_fills_up() {
 }
 
 #[tokio::test]
-async fn the_command_can_shorten_the_life_of_counters() {
+async fn remember_tokens_flag_sets_the_counter_ttl_and_rejects_too_short_a_time() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let run = |time| ["run", "job", "--remember-tokens", time, "--", "true"];
     assert_status(&output(redlock(&servers, &run("10m"))).await, 0);

@@ -6,7 +6,7 @@ use crate::support::metrics::seen;
 
 /// Another thread measures the commands, so the recorder must be that of the process.
 #[tokio::test]
-async fn commands_are_timed_by_node() {
+async fn the_command_latency_metric_is_recorded_per_node() {
     let recorder = DebuggingRecorder::new();
     let snapshotter = recorder.snapshotter();
     recorder.install().unwrap();

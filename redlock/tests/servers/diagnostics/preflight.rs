@@ -10,7 +10,7 @@ use crate::support::{
 };
 
 #[tokio::test]
-async fn preflight_tells_what_could_drop_locks() {
+async fn preflight_warns_of_eviction_denied_info_and_an_even_node_count() {
     let servers = RedisServer::fleet(2).await.unwrap();
     command(
         &servers[0],
@@ -48,7 +48,7 @@ async fn preflight_tells_what_could_drop_locks() {
 }
 
 #[tokio::test]
-async fn a_dead_node_is_told_by_preflight() {
+async fn preflight_warns_of_a_dead_node_and_still_finds_a_quorum() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     warm_up(&redlock).await;
@@ -66,7 +66,7 @@ async fn a_dead_node_is_told_by_preflight() {
 }
 
 #[tokio::test]
-async fn a_preflight_leaves_no_key() {
+async fn preflight_leaves_no_key_except_the_max_ttl_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers).build().unwrap();
     assert!(redlock.preflight().await.has_quorum());
@@ -77,7 +77,7 @@ async fn a_preflight_leaves_no_key() {
 }
 
 #[tokio::test]
-async fn preflight_and_the_log_blame_no_permission_for_what_a_cluster_lacks() {
+async fn preflight_and_the_log_do_not_blame_permissions_for_missing_cluster_info() {
     logs::keep();
     let cluster = RedisCluster::of_one_shard().await.unwrap();
     let redlock = unguarded().nodes([cluster.url()]).build().unwrap();

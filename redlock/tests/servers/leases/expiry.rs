@@ -8,7 +8,7 @@ use testkit::{PATIENCE, RedisServer};
 use crate::support::{LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, over};
 
 #[tokio::test]
-async fn an_expired_guard_is_harmless() {
+async fn an_expired_guard_cannot_extend_or_release_the_next_holders_lock() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let (one, other) = (long_lived(&servers).await, long_lived(&servers).await);
     let expired = one
@@ -67,7 +67,7 @@ async fn a_release_after_the_nodes_have_lost_the_lease_is_an_error() {
 }
 
 #[tokio::test]
-async fn tiny_ttls_are_refused_or_valid_for_less() {
+async fn a_tiny_ttl_is_rejected_or_gives_a_validity_below_the_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let (mut refused, mut granted) = (0, 0);
@@ -102,7 +102,7 @@ async fn tiny_ttls_are_refused_or_valid_for_less() {
 }
 
 #[tokio::test]
-async fn a_ttl_above_the_longest_lease_is_refused() {
+async fn a_ttl_above_max_ttl_is_rejected_on_acquire_and_on_extend() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers)
         .ttl(2 * SECOND)

@@ -9,12 +9,12 @@ use crate::support::full_node::serves_held_leases_when_full;
 use crate::support::{LONG_TTL, SECOND, command, commands_run, is_redis_6, lock_keys, long_lived};
 
 #[tokio::test]
-async fn readers_and_writers_keep_and_release_their_leases_on_a_full_node() {
+async fn readers_and_writers_renew_and_release_their_leases_on_a_node_at_maxmemory() {
     serves_held_leases_when_full(&RedisServer::start().await.unwrap()).await;
 }
 
 #[tokio::test]
-async fn a_full_node_gets_back_the_leases_that_it_has_lost() {
+async fn extending_a_lease_restores_its_lost_key_on_a_node_at_maxmemory() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let writer = redlock.lock("order").renew(false).await.unwrap();
@@ -29,7 +29,7 @@ async fn a_full_node_gets_back_the_leases_that_it_has_lost() {
 }
 
 #[tokio::test]
-async fn a_full_node_still_learns_the_longest_lease_time() {
+async fn a_node_at_maxmemory_still_stores_the_clients_max_ttl() {
     let server = RedisServer::start().await.unwrap();
     command(&server, &["CONFIG", "SET", "maxmemory", "1"]).await;
     let max_ttl = Some(60 * SECOND);
@@ -40,7 +40,7 @@ async fn a_full_node_still_learns_the_longest_lease_time() {
 }
 
 #[tokio::test]
-async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
+async fn a_release_that_a_node_rejects_is_retried_without_reconnecting() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (redlock, refusing) = (long_lived(&servers).await, &servers[0]);
     let guard = redlock.lock("job").await.unwrap();

@@ -66,7 +66,7 @@ async fn a_held_lock_survives_a_rolling_restart_of_every_node() {
 }
 
 #[tokio::test]
-async fn several_keys_are_healed_together_or_not_at_all() {
+async fn renewal_restores_the_lost_keys_of_a_multi_key_lock_all_or_none() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let guard = redlock.lock(["a", "b"]).renew(false).await.unwrap();
@@ -90,7 +90,7 @@ async fn several_keys_are_healed_together_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn a_heal_records_the_token() {
+async fn restoring_a_lease_on_a_restarted_node_also_restores_its_fencing_counter() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("job").await.unwrap();
@@ -118,7 +118,7 @@ async fn an_expired_lease_is_not_resurrected() {
 
 /// The node got the heal but not the acquire. So it must also get the release.
 #[tokio::test]
-async fn a_node_that_joined_by_a_heal_is_released_too() {
+async fn a_release_also_reaches_a_node_that_got_the_lease_only_by_renewal() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     servers[2].kill().await.unwrap();

@@ -11,7 +11,7 @@ use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis};
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 #[tokio::test]
-async fn a_lock_that_was_held_for_long_enough_is_free_at_its_release() {
+async fn a_release_frees_the_lock_at_once_when_hold_at_least_has_passed() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let guard = redlock
@@ -26,7 +26,7 @@ async fn a_lock_that_was_held_for_long_enough_is_free_at_its_release() {
 }
 
 #[tokio::test]
-async fn the_time_is_at_most_a_week_and_for_a_reader_the_longest_lease() {
+async fn hold_at_least_is_limited_to_a_week_and_for_readers_to_max_ttl() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let above_max = TtlProblem::AboveMax {
@@ -56,7 +56,7 @@ async fn keeps_for_a_week(server: &RedisServer, key: &str) -> bool {
 }
 
 #[tokio::test]
-async fn a_week_prolongs_the_keys_and_neither_the_lease_nor_the_restart_guard() {
+async fn hold_at_least_extends_key_expiry_but_not_lease_validity_or_max_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     for request in [
@@ -86,7 +86,7 @@ async fn a_week_prolongs_the_keys_and_neither_the_lease_nor_the_restart_guard() 
 }
 
 #[tokio::test]
-async fn a_node_that_has_lost_the_key_gets_it_back_for_the_whole_time() {
+async fn renewal_restores_a_lost_key_for_the_whole_hold_at_least_time() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("report").hold_at_least(WEEK).await.unwrap();

@@ -68,7 +68,7 @@ async fn an_extension_needs_a_quorum_of_all_nodes() {
 
 /// A few hundred commands renew four thousand leases.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn renewals_travel_together() {
+async fn renewals_of_many_leases_are_batched_into_few_commands() {
     const LEASES: usize = 4_000;
     let server = RedisServer::start().await.unwrap();
     let redlock = connected(std::slice::from_ref(&server)).await;

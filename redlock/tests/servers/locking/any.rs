@@ -80,7 +80,7 @@ async fn four_processes_use_all_names_one_holder_each_and_every_task_gets_its_tu
 }
 
 #[tokio::test]
-async fn a_dropped_request_leaves_no_key() {
+async fn a_dropped_lock_any_request_leaves_no_lock_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     // The first poll queues the attempt. The worker sends it only if it is quicker than the drop.
@@ -100,7 +100,7 @@ async fn a_dropped_request_leaves_no_key() {
 }
 
 #[tokio::test]
-async fn a_name_that_holds_data_is_left_out() {
+async fn lock_any_skips_names_whose_keys_hold_application_data() {
     let server = RedisServer::start().await.unwrap();
     command(&server, &["HSET", NAMES[0], "model", "large"]).await;
     command(&server, &["SET", NAMES[1], "data"]).await;
@@ -115,7 +115,7 @@ async fn a_name_that_holds_data_is_left_out() {
 }
 
 #[tokio::test]
-async fn a_name_that_holds_data_does_not_make_busy_names_an_outage() {
+async fn lock_any_reports_contention_when_its_names_are_held_or_hold_other_data() {
     let server = RedisServer::start().await.unwrap();
     command(&server, &["HSET", NAMES[0], "model", "large"]).await;
     command(&server, &["SET", NAMES[1], "data"]).await;

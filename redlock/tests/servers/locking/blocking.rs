@@ -37,7 +37,7 @@ fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
 }
 
 #[test]
-fn threads_wait_for_each_other() {
+fn blocking_locks_give_mutual_exclusion_between_threads() {
     let (_runtime, servers) = servers();
     let managers = [(); 2].map(|()| over(&servers).build().unwrap());
     let counter = AtomicU32::new(0);
@@ -59,7 +59,7 @@ fn threads_wait_for_each_other() {
 
 /// The manager lives on, as in a `static`. So the program could end right after each guard.
 #[test]
-fn the_key_of_every_blocking_request_is_gone_with_its_guard() {
+fn a_blocking_guard_deletes_its_key_before_its_drop_or_release_returns() {
     thread_local! {
         static KEPT: RefCell<Option<Guard>> = const { RefCell::new(None) };
     }
@@ -103,7 +103,7 @@ fn a_blocking_release_reports_a_lost_lock() {
 }
 
 #[test]
-fn every_future_works_under_another_executor() {
+fn the_async_api_works_on_an_executor_other_than_tokio() {
     let (_runtime, servers) = servers();
     let redlock = over(&servers).owner("me").build().unwrap();
     futures_executor::block_on(async {
@@ -132,7 +132,7 @@ fn every_future_works_under_another_executor() {
 
 #[tokio::test]
 #[should_panic(expected = "Cannot start a runtime from within a runtime")]
-async fn in_async_code_it_panics_instead_of_blocking_other_tasks() {
+async fn blocking_lock_panics_when_called_from_async_code() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let _ = over(&servers).build().unwrap().blocking_lock("job");
 }

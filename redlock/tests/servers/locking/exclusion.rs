@@ -39,7 +39,7 @@ async fn worker(redlock: Redlock, section: Arc<Section>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn never_two_inside_and_all_done() {
+async fn contending_tasks_never_hold_the_lock_together_and_all_finish() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let mut handles = Vec::new();
     for _ in 0..HANDLES {
@@ -81,7 +81,7 @@ async fn several_keys_are_taken_together_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn a_key_that_never_expires_is_contended_for_the_longest_lease() {
+async fn a_key_without_expiry_is_reported_as_contended_with_retry_after_max_ttl() {
     let servers = RedisServer::fleet(1).await.unwrap();
     crate::support::command(&servers[0], &["SET", "job", "by hand"]).await;
     let redlock = over(&servers)

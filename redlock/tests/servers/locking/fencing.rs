@@ -77,7 +77,7 @@ async fn tokens_grow_while_a_rotating_pair_of_nodes_hangs() {
 /// First all counters are years ahead of the clock and of each other. Then, again and again, one node's counter is
 /// raised far above the others, and this node hangs for the next manager.
 #[tokio::test]
-async fn tokens_grow_over_counters_pushed_far_apart() {
+async fn fencing_tokens_grow_even_when_the_nodes_counters_are_far_apart() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let counter = "redlock:fence:{order:42}";
     for (node, server) in servers.iter().enumerate() {
@@ -100,7 +100,7 @@ async fn tokens_grow_over_counters_pushed_far_apart() {
 
 /// Without the write-back of the largest token, a quorum without the node that granted it would go backwards.
 #[tokio::test]
-async fn a_token_survives_the_node_that_granted_it() {
+async fn fencing_tokens_keep_growing_after_the_node_with_the_highest_counter_dies() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     command(
@@ -126,7 +126,7 @@ async fn a_token_survives_the_node_that_granted_it() {
 }
 
 #[tokio::test]
-async fn several_resources_share_one_token_above_all_of_theirs() {
+async fn a_multi_key_lock_gets_one_token_above_the_counters_of_all_its_keys() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     for server in &servers {
@@ -150,7 +150,7 @@ async fn several_resources_share_one_token_above_all_of_theirs() {
 }
 
 #[tokio::test]
-async fn garbage_in_a_counter_is_that_nodes_error() {
+async fn a_corrupt_fencing_counter_is_reported_as_an_error_of_its_node() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let counter = "redlock:fence:{job}";
@@ -197,7 +197,7 @@ async fn garbage_in_a_counter_is_that_nodes_error() {
 
 /// A client's clock was once years ahead. Its token was stored, and then the counters were lost.
 #[tokio::test]
-async fn a_floor_gets_past_a_token_that_the_nodes_have_forgotten() {
+async fn fence_floor_lifts_tokens_above_a_stored_token_after_the_nodes_lose_data() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = connected(&servers).await;
     for server in &servers[..3] {
@@ -288,7 +288,7 @@ async fn counters_agree(servers: &[RedisServer]) -> bool {
 
 /// If counters differ, one more command is needed, but only once.
 #[tokio::test]
-async fn a_write_back_is_paid_once() {
+async fn differing_fencing_counters_cost_no_extra_command_after_their_write_back() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let started = std::time::Instant::now();
     let redlock = connected(&servers).await;
@@ -317,7 +317,7 @@ async fn a_write_back_is_paid_once() {
 }
 
 #[tokio::test]
-async fn remember_tokens_sets_the_life_of_a_counter_at_each_use() {
+async fn remember_tokens_sets_the_counter_ttl_on_each_acquire_and_extend() {
     let server = RedisServer::start().await.unwrap();
     let (servers, hour) = (std::slice::from_ref(&server), 3600 * SECOND);
     let brief = over(servers).remember_tokens(hour).build().unwrap();
@@ -342,7 +342,7 @@ async fn remember_tokens_sets_the_life_of_a_counter_at_each_use() {
 }
 
 #[tokio::test]
-async fn limits_that_nothing_can_keep_are_refused() {
+async fn an_oversized_fence_floor_and_a_zero_max_hold_are_rejected() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     for floor in [(1_u64 << 53) - 2, redlock::MAX_FENCE_FLOOR + 1] {

@@ -39,7 +39,7 @@ fn claim(name: &str) -> Claim {
 }
 
 #[tokio::test]
-async fn every_kind_of_lease_leaves_a_counter_for_a_minute_beyond_its_key() {
+async fn fencing_counters_of_every_kind_of_lock_expire_a_minute_after_the_lease() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let leases = [
@@ -67,7 +67,7 @@ async fn every_kind_of_lease_leaves_a_counter_for_a_minute_beyond_its_key() {
 }
 
 #[tokio::test]
-async fn a_lease_that_is_handed_on_leaves_a_short_counter() {
+async fn a_lease_handed_between_tasks_leaves_a_short_lived_fencing_counter() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let turns = (0..20).map(async |_| {
@@ -82,7 +82,7 @@ async fn a_lease_that_is_handed_on_leaves_a_short_counter() {
 }
 
 #[tokio::test]
-async fn a_heal_and_a_write_back_leave_short_counters() {
+async fn lease_restores_and_token_write_backs_leave_short_lived_fencing_counters() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let leases = [
@@ -108,7 +108,7 @@ async fn a_heal_and_a_write_back_leave_short_counters() {
 }
 
 #[tokio::test]
-async fn a_client_that_locks_once_a_minute_leaves_only_its_newest_counters() {
+async fn fencing_counters_do_not_pile_up_when_a_new_name_is_locked_each_minute() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     for order in 0..10 {
@@ -120,7 +120,7 @@ async fn a_client_that_locks_once_a_minute_leaves_only_its_newest_counters() {
 }
 
 #[tokio::test]
-async fn counters_are_short_behind_sentinels() {
+async fn fencing_counters_are_short_lived_on_a_primary_behind_sentinels() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
     let builder = unguarded().nodes([url_of(&sentinels)]);
@@ -129,7 +129,7 @@ async fn counters_are_short_behind_sentinels() {
 }
 
 #[tokio::test]
-async fn a_grant_lies_its_span_above_a_counter_that_has_expired() {
+async fn a_granted_token_range_stays_above_an_expired_fencing_counter() {
     for (is_reader, span) in [(false, 1), (false, 256), (true, 1)] {
         for has_restarted_timer in [false, true] {
             let servers = RedisServer::fleet(1).await.unwrap();
@@ -152,7 +152,7 @@ async fn a_grant_lies_its_span_above_a_counter_that_has_expired() {
 }
 
 #[tokio::test]
-async fn a_counter_that_a_late_heal_brings_back_does_not_hide_the_floor() {
+async fn a_stale_restored_counter_does_not_lower_tokens_below_the_nodes_floor() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let last = token_of(&connected(&servers).await, "job").await;
     let_time_pass(&servers[0], TTL + MINUTE).await;
@@ -163,7 +163,7 @@ async fn a_counter_that_a_late_heal_brings_back_does_not_hide_the_floor() {
 
 /// A timer has such a time after the node's clock was set back, or after an operator's `PERSIST`.
 #[tokio::test]
-async fn a_timer_with_more_than_its_time_counts_as_run_out() {
+async fn a_token_floor_timer_with_an_excessive_or_missing_ttl_counts_as_expired() {
     for change in [&["EXPIRE", TIMER, "3600"][..], &["PERSIST", TIMER]] {
         let servers = RedisServer::fleet(1).await.unwrap();
         let redlock = connected(&servers).await;
@@ -177,7 +177,7 @@ async fn a_timer_with_more_than_its_time_counts_as_run_out() {
 }
 
 #[tokio::test]
-async fn a_fence_floor_far_ahead_leaves_other_names_at_the_time_of_day() {
+async fn a_large_fence_floor_does_not_raise_the_tokens_of_other_locks() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let ahead = time_of_day() + 3_600_000_000;
@@ -194,7 +194,7 @@ async fn a_fence_floor_far_ahead_leaves_other_names_at_the_time_of_day() {
 
 /// A client whose clock is ahead leaves such counters.
 #[tokio::test]
-async fn counters_that_are_ahead_in_small_steps_do_not_lift_the_floor() {
+async fn counters_ahead_of_the_clock_do_not_raise_the_tokens_of_other_locks() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let start = time_of_day();
@@ -209,7 +209,7 @@ async fn counters_that_are_ahead_in_small_steps_do_not_lift_the_floor() {
 }
 
 #[tokio::test]
-async fn list_shows_a_long_hold_after_its_lease_has_ended() {
+async fn list_shows_a_lock_kept_by_hold_at_least_after_its_release() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("report").hold_at_least(HOUR).await.unwrap();
@@ -222,7 +222,7 @@ async fn list_shows_a_long_hold_after_its_lease_has_ended() {
 }
 
 #[tokio::test]
-async fn a_counter_outlives_leases_of_hours() {
+async fn a_fencing_counter_outlives_a_lease_of_several_hours() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers).max_ttl(3 * HOUR).build().unwrap();
     let _writer = redlock.lock("written").ttl(3 * HOUR).await.unwrap();
@@ -236,7 +236,7 @@ async fn a_counter_outlives_leases_of_hours() {
 }
 
 #[tokio::test]
-async fn a_full_node_renews_with_short_counters_and_leaves_its_timer_alone() {
+async fn renewal_at_maxmemory_keeps_counters_short_lived_and_the_token_floor_unchanged() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("job").await.unwrap();
@@ -251,7 +251,7 @@ async fn a_full_node_renews_with_short_counters_and_leaves_its_timer_alone() {
 }
 
 #[tokio::test]
-async fn a_damaged_floor_fails_grants_with_its_key_and_spares_held_leases() {
+async fn a_corrupt_token_floor_key_fails_new_locks_but_not_held_leases() {
     for damage in [
         &["SET", FLOOR, "soup"][..],
         &["SET", FLOOR, "17000000000000000 170000000000000"],

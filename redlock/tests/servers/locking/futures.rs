@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use crate::support::{SECOND, connected, lock_keys, long_lived, over};
 
 #[tokio::test]
-async fn requests_can_be_spawned_and_joined_as_they_are() {
+async fn lock_requests_are_futures_that_can_be_spawned_and_joined_directly() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let mut guards: Vec<Result<Guard, LockError>> =
@@ -32,7 +32,7 @@ async fn requests_can_be_spawned_and_joined_as_they_are() {
 }
 
 #[test]
-fn a_runtime_blocks_on_a_request_as_it_is() {
+fn a_lock_request_can_be_passed_directly_to_block_on() {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -9,7 +9,7 @@ use crate::support::queue::{assert_free, holder, with_tokens};
 use crate::support::{LONG_TTL, long_lived, millis, over, scripts_run};
 
 #[tokio::test]
-async fn the_first_task_to_ask_is_served_first() {
+async fn waiting_tasks_of_one_process_get_the_lock_in_fifo_order() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
@@ -35,7 +35,7 @@ async fn the_first_task_to_ask_is_served_first() {
 }
 
 #[tokio::test]
-async fn a_long_line_is_served_with_few_commands_and_growing_tokens() {
+async fn many_local_waiters_get_the_lock_with_few_commands_and_growing_tokens() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let mut before = 0;
@@ -76,7 +76,7 @@ async fn a_long_line_is_served_with_few_commands_and_growing_tokens() {
 }
 
 #[tokio::test]
-async fn another_ttl_is_asked_of_the_nodes() {
+async fn a_waiter_with_another_ttl_acquires_from_the_nodes_instead_of_by_handover() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers)
         .ttl(LONG_TTL)
@@ -96,7 +96,7 @@ async fn another_ttl_is_asked_of_the_nodes() {
 }
 
 #[tokio::test]
-async fn other_keys_are_asked_of_the_nodes() {
+async fn a_waiter_for_more_keys_acquires_from_the_nodes_instead_of_by_handover() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let first = with_tokens(&redlock, "sku:1").await;
@@ -121,7 +121,7 @@ async fn other_keys_are_asked_of_the_nodes() {
 }
 
 #[tokio::test]
-async fn a_floor_above_the_tokens_left_is_asked_of_the_nodes() {
+async fn a_waiter_with_a_fence_floor_above_the_reserved_tokens_gets_a_higher_token() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     let first = with_tokens(&redlock, "order:42").await;

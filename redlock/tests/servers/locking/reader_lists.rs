@@ -6,7 +6,7 @@ use testkit::RedisServer;
 use crate::support::{SECOND, command, commands_run, connected, over};
 
 #[tokio::test]
-async fn a_writer_keeps_readers_out_whatever_its_owner_is_called() {
+async fn a_writer_blocks_readers_even_if_its_owner_name_resembles_a_reader_list() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let readers = connected(&servers).await;
     for owner in ["redlock:shared-cache", "redlock:shared"] {
@@ -44,7 +44,7 @@ async fn a_foreign_value_that_resembles_a_list_of_readers_keeps_readers_out() {
 
 /// Clients of earlier versions read and write the same list.
 #[tokio::test]
-async fn the_list_of_readers_keeps_its_format() {
+async fn the_stored_reader_list_of_a_shared_lock_keeps_its_format() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let list = "redlock:shared\nlong:1\n0\nshort:2\n20000";
     command(&servers[0], &["SET", "x", list, "PX", "600000"]).await;
@@ -61,7 +61,7 @@ async fn the_list_of_readers_keeps_its_format() {
 }
 
 #[tokio::test]
-async fn a_thousand_lasting_readers_are_one_entry_and_one_renewal() {
+async fn a_thousand_readers_of_one_process_share_one_list_entry_and_its_renewal() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     let requests = (0..1_000).map(|_| redlock.try_lock_shared("x"));
@@ -83,7 +83,7 @@ async fn a_thousand_lasting_readers_are_one_entry_and_one_renewal() {
 
 /// Clients of earlier versions know no limit, so a list may be longer.
 #[tokio::test]
-async fn a_full_list_admits_no_further_process_and_keeps_those_that_it_has() {
+async fn a_full_reader_list_rejects_new_processes_and_keeps_serving_listed_ones() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let (listed, new) = (connected(&servers).await, connected(&servers).await);
     let reader = listed.lock_shared("x").await.unwrap();

@@ -68,7 +68,7 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
 }
 
 #[tokio::test]
-async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
+async fn shared_locks_are_renewed_and_restored_until_all_nodes_lose_them() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (one, other) = (connected(&servers).await, connected(&servers).await);
     let readers = [

@@ -12,7 +12,7 @@ use crate::support::{
 };
 
 #[tokio::test]
-async fn a_wait_that_runs_out_behind_others_tells_an_outage_from_a_holder() {
+async fn a_queued_waiter_that_times_out_during_an_outage_reports_the_outage() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = impatient(&servers).await;
     for server in &servers {
@@ -39,7 +39,7 @@ async fn a_wait_that_runs_out_behind_others_tells_an_outage_from_a_holder() {
 }
 
 #[tokio::test]
-async fn without_waiters_nothing_is_listened_to() {
+async fn the_client_unsubscribes_from_release_notices_when_its_last_waiter_leaves() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let (redlock, other) = (connected(&servers).await, connected(&servers).await);
     let listeners = || async {
@@ -66,7 +66,7 @@ async fn without_waiters_nothing_is_listened_to() {
 
 /// A node that refused has nothing to release. A node that has not answered yet may get a release.
 #[tokio::test]
-async fn refused_locks_are_not_released() {
+async fn a_contended_attempt_sends_no_release_to_the_nodes_that_rejected_it() {
     const ATTEMPTS: u64 = 50;
     let servers = RedisServer::fleet(3).await.unwrap();
     let (holder, other) = (long_lived(&servers).await, long_lived(&servers).await);
@@ -97,7 +97,7 @@ async fn refused_locks_are_not_released() {
 }
 
 #[tokio::test]
-async fn a_wait_without_time_still_asks_the_nodes() {
+async fn a_lock_request_with_a_zero_wait_still_makes_one_attempt() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (redlock, other) = (connected(&servers).await, connected(&servers).await);
     let held = other.lock("job").await.unwrap();
@@ -113,7 +113,7 @@ async fn a_wait_without_time_still_asks_the_nodes() {
 }
 
 #[tokio::test]
-async fn a_waiter_that_hears_of_releases_asks_once_a_second() {
+async fn a_waiter_subscribed_to_release_notices_polls_about_once_a_second() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let holder = over(&servers)
         .ttl(60 * SECOND)

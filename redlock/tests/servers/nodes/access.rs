@@ -11,7 +11,7 @@ fn url(server: &RedisServer, user: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_user_with_the_documented_commands_can_do_everything() {
+async fn the_documented_acl_rules_allow_locking_extending_waiting_and_releasing() {
     let server = RedisServer::start().await.unwrap();
     let url = user(&server, &rules_of_the_guide()).await;
     let redlock = unguarded()
@@ -65,7 +65,7 @@ async fn a_user_with_the_documented_commands_can_do_everything() {
 }
 
 #[tokio::test]
-async fn a_missing_permission_is_named_and_locks_work_once_it_is_granted() {
+async fn a_missing_acl_permission_is_reported_and_locks_work_once_it_is_granted() {
     let server = RedisServer::start().await.unwrap();
     let url = user(&server, &["~*", "+@all", "-pexpire"]).await;
     let redlock = unguarded().nodes([url]).build().unwrap();
@@ -77,7 +77,7 @@ async fn a_missing_permission_is_named_and_locks_work_once_it_is_granted() {
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_named_without_the_password() {
+async fn a_wrong_password_gives_an_auth_error_that_does_not_contain_the_password() {
     let server = RedisServer::builder()
         .arg("--requirepass")
         .arg("right")
@@ -114,7 +114,7 @@ async fn a_wrong_password_is_named_without_the_password() {
 }
 
 #[tokio::test]
-async fn a_key_of_another_type_is_the_wrong_type_on_that_node_alone() {
+async fn a_key_of_the_wrong_type_fails_only_the_node_that_has_it() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = crate::support::connected(&servers).await;
     command(&servers[0], &["HSET", "order:42", "redisson", "1"]).await;
@@ -148,7 +148,7 @@ async fn a_key_of_another_type_is_the_wrong_type_on_that_node_alone() {
 }
 
 #[tokio::test]
-async fn a_unix_socket_will_do() {
+async fn locks_work_over_a_unix_socket() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("redis.sock");
     let path = socket.to_str().unwrap();
@@ -169,7 +169,7 @@ async fn a_unix_socket_will_do() {
 
 /// The runtime has one thread, so the requests that are made together share a call.
 #[tokio::test]
-async fn a_forbidden_name_does_not_fail_the_requests_that_travel_with_it() {
+async fn a_lock_name_denied_by_the_acl_does_not_fail_other_requests_in_its_batch() {
     let server = RedisServer::start().await.unwrap();
     let url = user(&server, &["~app:*", "~redlock:*", "+@all", "allchannels"]).await;
     let redlock = unguarded().nodes([&url]).build().unwrap();

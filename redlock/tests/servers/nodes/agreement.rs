@@ -9,13 +9,13 @@ use testkit::RedisServer;
 use crate::support::agreement::{BASE, Nodes, Operation, Verb, compare};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn with_a_redis_server() {
+async fn the_simulated_node_gives_the_same_replies_as_a_redis_server() {
     compare(RedisServer::start().await.unwrap()).await;
 }
 
 /// The first counter is raised before the second one turns out to be used up, and stays raised.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn on_a_counter_that_is_used_up() {
+async fn the_simulated_node_matches_redis_on_an_exhausted_fencing_counter() {
     let server = RedisServer::start().await.unwrap();
     let (ttl, c) = (Duration::from_secs(60), 0b100);
     let acquire = |keys, proposal| Operation {
@@ -58,7 +58,7 @@ async fn on_a_counter_that_is_used_up() {
 
 /// An operation that raises no counter does not create one. The next extension records its token.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn on_a_counter_that_nothing_raised() {
+async fn the_simulated_node_matches_redis_on_a_fencing_counter_that_was_never_raised() {
     let server = RedisServer::start().await.unwrap();
     let (ttl, a) = (Duration::from_secs(60), 0b001);
     let operations = [
@@ -95,7 +95,7 @@ async fn on_a_counter_that_nothing_raised() {
 
 /// The script raises the mark to the least possible token, before it finds the larger counter.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn on_the_floor_after_a_grant_above_a_counter_that_is_ahead() {
+async fn the_simulated_node_matches_redis_on_the_token_floor_after_a_high_counter() {
     let server = RedisServer::start().await.unwrap();
     let ttl = Duration::from_secs(60);
     let acquire = Verb::Acquire {

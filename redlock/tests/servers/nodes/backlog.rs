@@ -57,7 +57,7 @@ fn at_once(node: &RedisNode, request: Request) -> Option<Cause> {
 }
 
 #[tokio::test]
-async fn past_its_backlog_a_node_is_left_out_and_renewals_and_releases_are_not() {
+async fn a_full_node_backlog_rejects_acquires_limits_renewals_and_keeps_all_releases() {
     let server = RedisServer::start().await.unwrap();
     let node = RedisNode::open(&server.url()).unwrap();
     ask(&node, Request::Info { max_ttl: None }).await.unwrap();

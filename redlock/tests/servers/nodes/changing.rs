@@ -48,7 +48,7 @@ async fn growing_or_shrinking_by_one_node_in_each_rollout_never_gives_two_leases
 }
 
 #[tokio::test]
-async fn after_w_no_lease_of_the_list_before_the_last_one_is_valid() {
+async fn leases_from_an_old_node_list_expire_within_the_restart_guard_time() {
     let [a, b, c] = fleet().await;
     let of_one = last_lease(&briefly(reaching(&[a.url()], 0))).await;
     sleep(W).await;
@@ -69,7 +69,7 @@ async fn going_from_three_nodes_to_five_in_one_rollout_gives_two_leases() {
 }
 
 #[tokio::test]
-async fn replacing_a_node_that_was_stopped_w_ago_never_gives_two_leases() {
+async fn replacing_a_node_stopped_for_the_restart_guard_time_never_gives_two_leases() {
     let [a, b, old, new] = &fleet().await;
     let before = last_lease(&briefly(reaching(&[a.url(), old.url()], 1))).await;
     old.kill().await.unwrap();
@@ -142,7 +142,7 @@ impl Moving {
 }
 
 #[tokio::test]
-async fn a_server_that_starts_after_the_old_one_has_stopped_never_gives_two_leases() {
+async fn a_freshly_started_replacement_at_the_same_address_never_gives_two_leases() {
     let nodes = Moving::start(RestartGuard::MaxTtl).await;
     let old = nodes.client(0);
     let before = last_lease(&old).await;
@@ -153,7 +153,7 @@ async fn a_server_that_starts_after_the_old_one_has_stopped_never_gives_two_leas
 }
 
 #[tokio::test]
-async fn without_the_restart_guard_an_address_that_is_dead_for_w_never_gives_two_leases() {
+async fn without_the_restart_guard_replacing_a_server_after_a_wait_keeps_exclusion() {
     let nodes = Moving::start(RestartGuard::Off).await;
     let old = nodes.client(0);
     let before = last_lease(&old).await;
@@ -164,7 +164,7 @@ async fn without_the_restart_guard_an_address_that_is_dead_for_w_never_gives_two
 }
 
 #[tokio::test]
-async fn a_replacement_that_has_been_up_for_long_gives_two_leases() {
+async fn pointing_a_node_address_at_a_long_running_server_can_give_two_leases() {
     let nodes = Moving::start(RestartGuard::MaxTtl).await;
     // On a slow machine the first lease can be over before the second one begins.
     eventually_within(120 * SECOND, || async {

@@ -46,7 +46,7 @@ fn without_timeouts(cluster: &RedisCluster) -> ClusterClient {
 }
 
 #[tokio::test]
-async fn only_the_names_of_a_hung_shard_suffer() {
+async fn a_hung_shard_fails_only_the_locks_on_that_shard() {
     let cluster = RedisCluster::start().await.unwrap();
     let client = without_timeouts(&cluster);
     let node = RedisNode::from_cluster_factory("cluster", move || {
@@ -81,7 +81,7 @@ async fn only_the_names_of_a_hung_shard_suffer() {
 }
 
 #[tokio::test]
-async fn only_the_names_of_a_dead_shard_suffer() {
+async fn a_dead_shard_fails_only_the_locks_on_that_shard() {
     let cluster = RedisCluster::start().await.unwrap();
     let redlock = manager(&cluster);
     let [_dead, others @ ..] = lease_on_each_shard(&redlock).await;
@@ -100,7 +100,7 @@ async fn only_the_names_of_a_dead_shard_suffer() {
 }
 
 #[tokio::test]
-async fn only_the_names_of_a_shard_that_loads_its_data_suffer() {
+async fn a_shard_that_is_loading_its_data_fails_only_the_locks_on_that_shard() {
     // At its start, a server needs 10 ms for each key, and responds in between.
     let slow = ["--key-load-delay", "10000"];
     let responsive = ["--loading-process-events-interval-bytes", "1024"];
@@ -141,7 +141,7 @@ async fn only_the_names_of_a_shard_that_loads_its_data_suffer() {
 }
 
 #[tokio::test]
-async fn readers_and_writers_keep_their_leases_until_their_keys_leave_a_moving_slot() {
+async fn a_migrating_hash_slot_serves_its_held_leases_and_rejects_new_locks() {
     let cluster = RedisCluster::start().await.unwrap();
     let redlock = manager(&cluster);
     let writer = redlock.lock("{c}:written").await.unwrap();
@@ -165,7 +165,7 @@ async fn readers_and_writers_keep_their_leases_until_their_keys_leave_a_moving_s
 }
 
 #[tokio::test]
-async fn a_lease_moves_with_its_slot() {
+async fn a_lease_survives_the_migration_of_its_hash_slot_to_another_shard() {
     let cluster = RedisCluster::start().await.unwrap();
     let (redlock, rival) = (manager(&cluster), manager(&cluster));
     warm_up(&rival).await;
@@ -198,7 +198,7 @@ async fn a_slot_that_moves_while_a_shard_hangs_costs_no_lease_on_the_other_shard
 
 /// The cluster's client never learns of this by itself: only the hung primary could redirect it.
 #[tokio::test]
-async fn the_replica_of_a_hung_primary_takes_over() {
+async fn the_client_locks_on_the_promoted_replica_when_a_cluster_primary_hangs() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
     let redlock = impatient_manager(&cluster);
@@ -211,7 +211,7 @@ async fn the_replica_of_a_hung_primary_takes_over() {
 }
 
 #[tokio::test]
-async fn a_name_that_the_cluster_refuses_does_not_fail_its_neighbours_in_a_call() {
+async fn a_cross_slot_lock_request_does_not_fail_other_requests_in_its_batch() {
     let cluster = RedisCluster::start().await.unwrap();
     let redlock = manager(&cluster);
     let (before, refused, after) = tokio::join!(
@@ -277,7 +277,7 @@ impl ConnectionLike for Reordering {
 }
 
 #[tokio::test]
-async fn other_names_overtake_a_slow_acquire_but_its_release_does_not() {
+async fn on_a_cluster_other_locks_overtake_a_slow_acquire_but_its_release_does_not() {
     let cluster = RedisCluster::start().await.unwrap();
     let stage = watch::Sender::new(Stage::Expected);
     let only = std::sync::Mutex::new(Some(Reordering {

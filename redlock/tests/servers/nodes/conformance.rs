@@ -8,13 +8,13 @@ use testkit::{RedisServer, Reply};
 use crate::support::{NODE_TIMEOUT, command, keeps_the_rules};
 
 #[tokio::test]
-async fn redis_node() {
+async fn a_redis_node_passes_the_node_conformance_suite() {
     let server = testkit::shared_redis(1).await.unwrap().remove(0);
     conformance(RedisNode::open(&server.url()).unwrap()).await;
 }
 
 #[tokio::test]
-async fn redis_node_that_refuses_resp3() {
+async fn a_redis_node_without_resp3_passes_the_node_conformance_suite() {
     // No ACL can forbid HELLO.
     let builder = RedisServer::builder().arg("--rename-command");
     let server = builder.arg("HELLO").arg("HI").start().await.unwrap();
@@ -22,7 +22,7 @@ async fn redis_node_that_refuses_resp3() {
 }
 
 #[tokio::test]
-async fn redis_node_whose_server_is_looked_up() {
+async fn a_redis_node_from_a_client_factory_passes_the_node_conformance_suite() {
     let server = testkit::shared_redis(1).await.unwrap().remove(0);
     let url = server.url();
     let node = RedisNode::from_client_factory("mine", move || {
@@ -69,7 +69,7 @@ async fn a_wrapper_around_a_node_keeps_the_restart_guard() {
 }
 
 #[tokio::test]
-async fn a_primary_with_a_replica() {
+async fn a_primary_with_a_replica_passes_the_node_conformance_suite() {
     let (primary, replica) = (
         RedisServer::start().await.unwrap(),
         RedisServer::start().await.unwrap(),

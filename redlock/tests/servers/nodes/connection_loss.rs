@@ -13,7 +13,7 @@ use crate::support::{
 /// The kernel's code for a connection with a keep-alive timer.
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn an_idle_connection_keeps_itself_alive() {
+async fn idle_connections_to_nodes_have_tcp_keepalive_enabled() {
     const KEEPALIVE: &str = "02:";
     let server = RedisServer::start().await.unwrap();
     let redlock = connected(std::slice::from_ref(&server)).await;
@@ -74,7 +74,7 @@ async fn a_connection_that_the_server_closed_is_replaced_before_it_is_needed() {
 
 /// A server with a timeout, or a load balancer, closes a connection just when a lock is requested.
 #[tokio::test]
-async fn connections_that_are_closed_when_idle_cost_no_lock_and_no_warning() {
+async fn a_reset_of_idle_connections_fails_no_lock_and_logs_no_warning() {
     logs::keep();
     let servers = RedisServer::fleet(3).await.unwrap();
     let mut proxies = Vec::new();

@@ -15,7 +15,7 @@ async fn alias(server: &RedisServer) -> (Proxy, String) {
 }
 
 #[tokio::test]
-async fn a_lease_that_was_won_on_distinct_servers_stays_and_no_server_votes_twice() {
+async fn a_lease_survives_a_late_duplicate_url_and_no_server_votes_twice() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let (proxy, alias) = alias(&servers[0]).await;
     let builder = over(&servers).nodes([&alias]);
@@ -41,7 +41,7 @@ async fn a_lease_that_was_won_on_distinct_servers_stays_and_no_server_votes_twic
 }
 
 #[tokio::test]
-async fn a_job_that_has_started_runs_to_its_end_and_both_urls_are_named() {
+async fn run_finishes_its_job_and_reports_both_urls_when_it_finds_a_duplicate_node() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let (proxy, alias) = alias(&servers[0]).await;
     let notes = Notes::new();
@@ -62,7 +62,7 @@ async fn a_job_that_has_started_runs_to_its_end_and_both_urls_are_named() {
 }
 
 #[tokio::test]
-async fn one_cluster_under_several_urls_is_an_error_and_no_contention() {
+async fn one_cluster_under_several_urls_is_a_permanent_error_and_not_contention() {
     let cluster = RedisCluster::start().await.unwrap();
     let shards = cluster.shards().iter();
     let urls = shards.map(|shard| format!("redis+cluster://{}", shard.addr()));

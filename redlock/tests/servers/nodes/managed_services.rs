@@ -60,7 +60,7 @@ async fn a_cluster_of_one_shard_works_as_a_plain_server() {
 }
 
 #[tokio::test]
-async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_call() {
+async fn a_sharded_database_causes_no_crossslot_errors_after_the_first_batch() {
     let (server, proxy) = sharded_database().await;
     let url = format!("redis://{}", proxy.addr());
     let redlock = unguarded()
@@ -94,7 +94,7 @@ async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_cal
 }
 
 #[tokio::test]
-async fn a_service_that_refuses_info_client_and_hello_can_be_locked_with_one_warning() {
+async fn locks_work_with_one_warning_on_a_server_that_denies_info_client_and_hello() {
     logs::keep();
     // No ACL can forbid HELLO.
     let builder = RedisServer::builder().arg("--rename-command");

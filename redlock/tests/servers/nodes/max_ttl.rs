@@ -19,7 +19,7 @@ fn short(servers: &[RedisServer]) -> Redlock {
 }
 
 #[tokio::test]
-async fn a_client_with_short_leases_waits_for_the_long_lease_of_another_one() {
+async fn after_node_restarts_a_client_waits_out_another_clients_longer_max_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let long = over(&servers)
         .ttl(8 * SECOND)
@@ -52,7 +52,7 @@ async fn a_client_with_short_leases_waits_for_the_long_lease_of_another_one() {
 }
 
 #[tokio::test]
-async fn clients_with_different_longest_leases_are_warned_once() {
+async fn clients_with_different_max_ttl_each_log_one_warning() {
     logs::keep();
     let servers = RedisServer::fleet(1).await.unwrap();
     let node = servers[0].url();
@@ -76,7 +76,7 @@ async fn clients_with_different_longest_leases_are_warned_once() {
 }
 
 #[tokio::test]
-async fn a_user_who_may_not_use_the_key_of_the_longest_lease_can_lock() {
+async fn a_user_denied_the_max_ttl_key_can_lock_and_gets_one_warning() {
     logs::keep();
     let server = RedisServer::start().await.unwrap();
     let rules = "reset on >pw ~order:* ~redlock:fence:* resetchannels &redlock:released:* +script|load +evalsha +set +get +del +type \
@@ -110,7 +110,7 @@ async fn a_user_who_may_not_use_the_key_of_the_longest_lease_can_lock() {
 }
 
 #[tokio::test]
-async fn the_longest_lease_is_forgotten_some_time_after_its_last_client() {
+async fn the_max_ttl_key_expires_and_clients_with_a_shorter_max_ttl_do_not_renew_it() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let life = async || {
         let left = command(&servers[0], &["PTTL", "redlock:max_ttl"]).await;

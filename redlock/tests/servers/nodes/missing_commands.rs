@@ -16,12 +16,12 @@ async fn without(commands: &[&str]) -> RedisServer {
 }
 
 #[tokio::test]
-async fn locks_work_on_a_server_without_script() {
+async fn locks_work_on_a_server_without_the_script_command() {
     keeps_the_rules(&without(&["SCRIPT"]).await).await;
 }
 
 #[tokio::test]
-async fn locks_work_with_each_command_missing_that_a_proxy_may_refuse() {
+async fn locks_work_without_each_command_that_a_proxy_may_reject() {
     let all = ["SCRIPT", "HELLO", "SUBSCRIBE", "PUBLISH", "CLIENT"];
     for missing in all.chunks(1).chain([&all[..], &["EVAL"]]) {
         let servers = [without(missing).await];
@@ -35,7 +35,7 @@ async fn locks_work_with_each_command_missing_that_a_proxy_may_refuse() {
 }
 
 #[tokio::test]
-async fn a_user_without_script_loads_a_forgotten_script_again() {
+async fn a_flushed_lock_script_is_reloaded_for_a_user_denied_script_load() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let rules = ["ACL", "SETUSER", "default", "-script", "+script|flush"];
     command(&servers[0], &rules).await;

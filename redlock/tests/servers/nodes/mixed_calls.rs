@@ -92,7 +92,7 @@ fn mixture() -> Vec<Request> {
 }
 
 #[tokio::test]
-async fn held_names_and_counters_that_are_ahead_give_the_replies_of_a_simulated_node() {
+async fn a_mixed_batch_gets_the_same_replies_from_redis_and_the_simulated_node() {
     let server = RedisServer::start().await.unwrap();
     let answers = in_one_call(&server, &mixture()).await;
     assert_like(&SimNode::new("a"), &mixture(), &answers).await;
@@ -100,7 +100,7 @@ async fn held_names_and_counters_that_are_ahead_give_the_replies_of_a_simulated_
 }
 
 #[tokio::test]
-async fn a_lost_script_changes_no_reply() {
+async fn a_script_flush_does_not_change_the_replies_to_a_batch() {
     let server = RedisServer::start().await.unwrap();
     let node = RedisNode::open(&server.url()).unwrap();
     ask(&node, release("warm-up", "one")).await.unwrap();
@@ -138,7 +138,7 @@ async fn keys_of_a_wrong_type_and_damaged_counters_fail_only_their_own_requests(
 }
 
 #[tokio::test]
-async fn a_full_node_refuses_the_acquire_of_a_call_and_runs_its_renewal_and_releases() {
+async fn a_node_at_maxmemory_rejects_a_batchs_acquire_but_runs_its_renewal_and_releases() {
     let server = RedisServer::start().await.unwrap();
     let simulated = SimNode::new("a");
     let taking = [acquire("a", "one", 500), acquire("b", "one", 500)];

@@ -6,7 +6,7 @@ use testkit::{PATIENCE, RedisServer, Restart};
 use crate::support::{SECOND, connected, impatient, millis};
 
 #[tokio::test]
-async fn two_dead_nodes_of_four_are_an_answer() {
+async fn try_lock_fails_as_unavailable_without_hanging_when_two_of_four_nodes_are_dead() {
     let servers = RedisServer::fleet(4).await.unwrap();
     let redlock = impatient(&servers).await;
     for server in &servers[..2] {
@@ -22,7 +22,7 @@ async fn two_dead_nodes_of_four_are_an_answer() {
 }
 
 #[tokio::test]
-async fn an_outage_is_waited_out() {
+async fn a_waiting_lock_request_succeeds_when_the_nodes_return_after_an_outage() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = impatient(&servers).await;
     for server in &servers {
@@ -42,7 +42,7 @@ async fn an_outage_is_waited_out() {
 
 /// If the nodes did not answer, the error is an outage, even with a very short ttl.
 #[tokio::test]
-async fn silence_within_a_short_ttl_is_an_outage() {
+async fn hung_nodes_are_reported_as_unavailable_even_with_a_very_short_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     for server in &servers {

@@ -34,7 +34,7 @@ async fn cutting(
 }
 
 #[tokio::test]
-async fn answers_may_come_in_pieces() {
+async fn locks_work_when_responses_arrive_in_small_fragments() {
     let server = RedisServer::start().await.unwrap();
     let proxy = Proxy::with_hook(server.addr(), |_, _| Delivery::InPieces(3)).await;
     let redlock = Redlock::builder()
@@ -54,7 +54,7 @@ async fn answers_may_come_in_pieces() {
 
 /// The server sends half an answer and closes the connection. This counts as a lost connection, and the next one works.
 #[tokio::test]
-async fn an_answer_that_is_cut_off_is_no_answer() {
+async fn a_lock_request_succeeds_after_the_first_response_is_truncated() {
     let server = RedisServer::start().await.unwrap();
     // The first caller gets only the beginning of a script's hash.
     let (proxy, has_cut) = cutting(&server, |_| Some(b"$40\r\n0123".to_vec())).await;
@@ -67,7 +67,7 @@ async fn an_answer_that_is_cut_off_is_no_answer() {
 }
 
 #[tokio::test]
-async fn a_lock_waits_on_after_an_answer_was_cut_off_behind_the_login() {
+async fn a_lock_request_keeps_waiting_after_a_truncated_info_or_acquire_response() {
     // The answer to `INFO`, and the answer to an acquire.
     for words in [&b"run_id"[..], b"theirs"] {
         let server = RedisServer::start().await.unwrap();

@@ -87,7 +87,7 @@ async fn three_of_five_restarted_empty_grant_nothing_while_a_lease_is_valid() {
 
 /// The same without the guard, to show its purpose.
 #[tokio::test]
-async fn without_the_guard_three_of_five_restarted_empty_let_a_second_holder_in() {
+async fn without_the_restart_guard_three_of_five_restarted_empty_allow_a_second_holder() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let (redlock, other) = (long_lived(&servers).await, long_lived(&servers).await);
     let guard = redlock.lock("job").renew(false).await.unwrap();
@@ -97,7 +97,7 @@ async fn without_the_guard_three_of_five_restarted_empty_let_a_second_holder_in(
 }
 
 #[tokio::test]
-async fn fresh_nodes_are_waited_for_and_said_to_be_out() {
+async fn freshly_started_nodes_are_reported_as_quarantined_and_a_lock_waits_for_them() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers).ttl(4 * SECOND).max_ttl(4 * SECOND);
     let redlock = redlock.restart_guard(RestartGuard::MaxTtl).build().unwrap();
@@ -143,7 +143,7 @@ async fn fresh_nodes_are_waited_for_and_said_to_be_out() {
 }
 
 #[tokio::test]
-async fn a_server_under_two_names_is_an_error_with_both() {
+async fn one_server_under_two_urls_fails_locks_with_an_error_naming_both() {
     let servers = RedisServer::fleet(4).await.unwrap();
     let (url, port) = (servers[0].url(), servers[0].port());
     let alias = format!("redis://localhost:{port}");
@@ -175,7 +175,7 @@ async fn a_server_under_two_names_is_an_error_with_both() {
 }
 
 #[tokio::test]
-async fn a_change_of_role_is_seen_under_steady_traffic() {
+async fn a_nodes_demotion_and_promotion_are_detected_under_steady_traffic() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let redlock = guarded(&servers[..1], SECOND).await;
     // Returns only the failure. `Inspect` reaches every node, so the connection is never silent.

@@ -48,7 +48,7 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
 
 /// The application uses database 0. The locks use the database that operating.md names, and staging uses the next one.
 #[tokio::test]
-async fn a_database_of_its_own_keeps_locks_from_a_flush_and_from_the_max_ttl_of_others() {
+async fn a_separate_database_isolates_locks_from_flushdb_and_other_clients_max_ttl() {
     let page = Document::read("redlock/docs/operating.md");
     let mut quoted = page.text.split('`');
     let database = quoted.find_map(|it| it.strip_prefix("redis://10.0.0.1/"));
@@ -76,7 +76,7 @@ async fn a_database_of_its_own_keeps_locks_from_a_flush_and_from_the_max_ttl_of_
 }
 
 #[tokio::test]
-async fn after_ready_the_status_shows_a_server_that_was_never_reached() {
+async fn node_status_reports_a_never_reachable_server_after_ready_fails() {
     let port = Port::draw().unwrap();
     let url = format!("redis://{}", port.addr());
     let redlock = unguarded().nodes([&url]).build().unwrap();
@@ -86,7 +86,7 @@ async fn after_ready_the_status_shows_a_server_that_was_never_reached() {
 }
 
 #[tokio::test]
-async fn both_programs_of_the_comparison_write_their_pages_under_the_lock() {
+async fn the_redlock_and_rslock_comparison_examples_do_their_work_under_the_lock() {
     let server = RedisServer::start().await.unwrap();
     let pages = RefCell::new(Vec::new());
     let write = async |page| {

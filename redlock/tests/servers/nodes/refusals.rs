@@ -7,7 +7,7 @@ use crate::support::{command, connected, is_redis_6, millis, unguarded};
 
 /// Two of three nodes refuse, and work again while a lock waits.
 #[tokio::test]
-async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_for() {
+async fn a_lock_reports_transient_oom_and_noreplicas_errors_and_waits_for_recovery() {
     for (setting, value, usual, words) in [
         ("maxmemory", "1", "0", "OOM"),
         ("min-replicas-to-write", "1", "0", "NOREPLICAS"),
@@ -51,7 +51,7 @@ async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_fo
 }
 
 #[tokio::test]
-async fn a_server_with_too_many_clients_is_no_wrong_password() {
+async fn a_server_at_maxclients_is_reported_as_not_ready_and_not_as_an_auth_error() {
     let server = RedisServer::builder()
         .arg("--requirepass")
         .arg("right")

@@ -27,7 +27,7 @@ async fn a_replica_does_not_vote() {
 
 /// After a failover the address leads to the new primary. The old one keeps its connections.
 #[tokio::test]
-async fn a_node_that_is_connected_to_a_replica_looks_for_its_server_again() {
+async fn a_client_connected_to_a_replica_reconnects_until_it_reaches_a_primary() {
     let servers = RedisServer::fleet(2).await.unwrap();
     command(
         &servers[1],

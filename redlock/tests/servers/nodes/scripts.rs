@@ -12,7 +12,7 @@ use testkit::{PATIENCE, RedisServer};
 use crate::support::{LONG_TTL, command, lock_keys, long_lived, over};
 
 #[tokio::test]
-async fn scripts_a_server_forgot_are_loaded_again_unnoticed() {
+async fn the_lock_script_is_reloaded_transparently_after_script_flush() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     for round in 0..5 {
@@ -101,7 +101,7 @@ async fn a_release_is_published_on_the_channel_of_its_key() {
 
 /// Shared values are sent once, and each operation still gets its own.
 #[tokio::test]
-async fn operations_that_travel_together_keep_their_own_terms() {
+async fn batched_acquires_and_extensions_each_keep_their_own_ttl() {
     let server = RedisServer::start().await.unwrap();
     let node = RedisNode::open(&server.url()).unwrap();
     let token = FencingToken::new(1).unwrap();
@@ -188,7 +188,7 @@ async fn outcome_of(
 }
 
 #[tokio::test]
-async fn the_loop_for_usual_requests_does_the_same_as_the_general_path() {
+async fn the_fast_path_of_the_lock_script_gives_the_same_results_as_the_general_path() {
     const PROPOSAL: &str = "1700000000000500";
     let server = RedisServer::start().await.unwrap();
     let locks: [Content; 4] = [

@@ -11,7 +11,7 @@ use crate::support::topologies::{fail_over, primary_and_replica};
 use crate::support::{SECOND, unguarded};
 
 #[tokio::test]
-async fn the_node_follows_a_failover() {
+async fn locks_go_to_the_new_primary_after_a_sentinel_failover() {
     let [primary, replica] = primary_and_replica().await;
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let builder = unguarded().nodes([sentinel.service_url()]);
@@ -28,7 +28,7 @@ async fn the_node_follows_a_failover() {
 
 /// The only good Sentinel is the last and the slowest to respond.
 #[tokio::test]
-async fn sentinels_that_are_dead_hung_or_out_of_date_do_not_matter() {
+async fn one_good_sentinel_finds_the_primary_among_dead_hung_and_stale_ones() {
     let [primary, replica] = primary_and_replica().await;
     let dead = Port::draw().unwrap();
     let ignorant = Sentinel::start("").await.unwrap();
@@ -56,7 +56,7 @@ async fn sentinels_that_are_dead_hung_or_out_of_date_do_not_matter() {
 
 /// The dead Sentinel may know the service, and a dead primary may be replaced.
 #[tokio::test]
-async fn an_error_lasts_only_if_no_server_can_end_it() {
+async fn a_sentinel_error_is_permanent_only_if_no_recovering_server_could_fix_it() {
     let primary = RedisServer::start().await.unwrap();
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let dead = Port::draw().unwrap();

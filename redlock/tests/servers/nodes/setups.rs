@@ -44,13 +44,13 @@ async fn works(servers: &[RedisServer], add_nodes: impl Fn(Builder) -> Builder) 
 }
 
 #[tokio::test]
-async fn one_server() {
+async fn default_settings_work_on_one_redis_server() {
     let servers = RedisServer::fleet(1).await.unwrap();
     works(&servers, |it| it.nodes([servers[0].url()])).await;
 }
 
 #[tokio::test]
-async fn three_servers() {
+async fn default_settings_work_on_three_redis_servers() {
     let servers = RedisServer::fleet(3).await.unwrap();
     works(&servers, |it| {
         it.nodes(servers.iter().map(RedisServer::url))
@@ -59,7 +59,7 @@ async fn three_servers() {
 }
 
 #[tokio::test]
-async fn tls_with_a_password() {
+async fn default_settings_work_over_tls_with_a_password() {
     let tls = TlsServer::start().await;
     command(
         &tls.server,
@@ -79,14 +79,14 @@ async fn tls_with_a_password() {
 }
 
 #[tokio::test]
-async fn sentinel() {
+async fn default_settings_work_behind_sentinel() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let sentinel = Sentinel::of(&servers[0]).await.unwrap();
     works(&servers, |it| it.nodes([sentinel.service_url()])).await;
 }
 
 #[tokio::test]
-async fn sentinel_with_tls_and_passwords() {
+async fn default_settings_work_behind_sentinel_with_tls_and_passwords() {
     let secure = SecureSentinel::start().await;
     let node = || tls_node(&secure.url, &secure.primary.cert).unwrap();
     works(std::slice::from_ref(&secure.primary.server), |it| {
@@ -96,20 +96,20 @@ async fn sentinel_with_tls_and_passwords() {
 }
 
 #[tokio::test]
-async fn a_cluster_of_three_shards() {
+async fn default_settings_work_on_a_cluster_of_three_shards() {
     let cluster = RedisCluster::start().await.unwrap();
     works(cluster.shards(), |it| it.nodes([cluster.url()])).await;
 }
 
 #[tokio::test]
-async fn a_cluster_with_tls_and_a_password() {
+async fn default_settings_work_on_a_cluster_with_tls_and_a_password() {
     let secure = SecureCluster::start().await;
     let node = || tls_node(&secure.url, &secure.certificate.cert).unwrap();
     works(secure.cluster.shards(), |it| it.node(node())).await;
 }
 
 #[tokio::test]
-async fn a_cluster_with_all_names_in_one_slot() {
+async fn locks_work_on_a_cluster_with_a_hash_tag_as_the_key_prefix() {
     let cluster = RedisCluster::start().await.unwrap();
     works(cluster.shards(), |it| {
         it.nodes([cluster.url()]).key_prefix("{app}:")
@@ -118,14 +118,14 @@ async fn a_cluster_with_all_names_in_one_slot() {
 }
 
 #[tokio::test]
-async fn a_sharded_database_behind_one_address() {
+async fn default_settings_work_on_a_sharded_database_behind_one_address() {
     let (server, proxy) = sharded_database().await;
     let url = format!("redis://{}", proxy.addr());
     works(&[server], |it| it.nodes([&url])).await;
 }
 
 #[tokio::test]
-async fn a_server_150_ms_away() {
+async fn default_settings_work_on_a_server_with_a_round_trip_of_150_ms() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let proxy = Proxy::start(servers[0].addr()).await;
     proxy.set(Mode::Delay(millis(75)));

@@ -23,7 +23,7 @@ async fn carry(listener: &TcpListener, server: SocketAddr, end: impl Future) -> 
 }
 
 #[tokio::test]
-async fn a_lease_moves_to_a_new_connection_and_no_release_overtakes_its_acquire() {
+async fn a_silent_connection_is_replaced_without_losing_a_lease_or_leaving_a_key() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("redis://{}", listener.local_addr().unwrap());

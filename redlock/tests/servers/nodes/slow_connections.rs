@@ -36,7 +36,7 @@ fn found_slowly(server: &RedisServer) -> RedisNode {
 }
 
 #[tokio::test]
-async fn a_slow_function_that_finds_the_server() {
+async fn a_slow_client_factory_is_reported_and_the_node_connects_later() {
     let server = RedisServer::start().await.unwrap();
     let redlock = within_two_seconds()
         .node(found_slowly(&server))
@@ -47,7 +47,7 @@ async fn a_slow_function_that_finds_the_server() {
 }
 
 #[tokio::test]
-async fn a_long_node_timeout_covers_the_first_connection() {
+async fn a_long_node_timeout_lets_try_lock_wait_for_a_slow_first_connection() {
     let server = RedisServer::start().await.unwrap();
     let builder = unguarded().node(found_slowly(&server));
     let redlock = builder.node_timeout(PATIENCE).build().unwrap();
@@ -55,7 +55,7 @@ async fn a_long_node_timeout_covers_the_first_connection() {
 }
 
 #[tokio::test]
-async fn a_slow_login() {
+async fn a_slow_login_is_reported_and_the_node_connects_later() {
     let server = RedisServer::start().await.unwrap();
     let proxy = Proxy::start(server.addr()).await;
     proxy.set(Mode::Delay(millis(1_100)));
@@ -66,7 +66,7 @@ async fn a_slow_login() {
 }
 
 #[tokio::test]
-async fn a_slow_tls_handshake() {
+async fn a_slow_tls_handshake_is_reported_and_the_node_connects_later() {
     let tls = TlsServer::start().await;
     let address = tls.url.trim_start_matches("rediss://").parse().unwrap();
     let proxy = Proxy::start(address).await;
@@ -78,7 +78,7 @@ async fn a_slow_tls_handshake() {
 }
 
 #[tokio::test]
-async fn slow_first_commands() {
+async fn slow_first_commands_are_reported_and_the_node_connects_later() {
     let server = RedisServer::start().await.unwrap();
     // Scripts wait, and the login does not.
     crate::support::command(&server, &["CLIENT", "PAUSE", "600000", "WRITE"]).await;
@@ -90,7 +90,7 @@ async fn slow_first_commands() {
 
 /// Each call that runs has a thread, and holds a clone of `running`.
 #[tokio::test]
-async fn a_function_that_hangs_does_not_pile_up_threads_and_is_called_again() {
+async fn a_client_factory_that_hangs_is_retried_without_piling_up_threads() {
     let server = RedisServer::start().await.unwrap();
     let (url, running) = (server.url(), Arc::new(()));
     let (calls, seen) = (AtomicUsize::new(0), Arc::downgrade(&running));

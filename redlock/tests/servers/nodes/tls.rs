@@ -8,7 +8,7 @@ use crate::support::tls::TlsServer;
 use crate::support::{failures, logs, recipes, unguarded};
 
 #[tokio::test]
-async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
+async fn tls_accepts_a_configured_root_certificate_and_rejects_an_unknown_one() {
     let tls = TlsServer::start().await;
     let stranger = unguarded().nodes([&tls.url]).build().unwrap();
     let nodes = failures(&stranger).await;
@@ -32,7 +32,7 @@ async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
 }
 
 #[tokio::test]
-async fn an_unchecked_certificate_is_in_the_log() {
+async fn an_insecure_tls_url_logs_a_warning_that_the_certificate_is_not_checked() {
     logs::keep();
     let tls = TlsServer::start().await;
     let url = format!("{}#insecure", tls.url);

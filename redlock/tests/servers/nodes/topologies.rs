@@ -23,7 +23,7 @@ async fn smoke(redlock: &Redlock, resource: &str) {
 }
 
 #[tokio::test]
-async fn a_node_behind_sentinel() {
+async fn locks_work_through_a_client_factory_that_asks_sentinel() {
     let master = RedisServer::start().await.unwrap();
     let sentinel = Sentinel::of(&master).await.unwrap();
     let url = sentinel.url();
@@ -42,7 +42,7 @@ async fn a_node_behind_sentinel() {
 
 /// The manager requests a new client for the other server, so it notices the restart.
 #[tokio::test]
-async fn a_restart_is_noticed_with_a_client_factory_too() {
+async fn a_restarted_node_from_a_client_factory_is_quarantined() {
     let server = RedisServer::start().await.unwrap();
     let url = server.url();
     let node = RedisNode::from_client_factory("locks", move || {
@@ -63,7 +63,7 @@ async fn a_restart_is_noticed_with_a_client_factory_too() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_a_cluster() {
+async fn a_cluster_node_locks_on_all_shards_and_rejects_cross_slot_locks() {
     let cluster = RedisCluster::start().await.unwrap();
     let servers = cluster.shards();
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
@@ -111,7 +111,7 @@ async fn a_node_that_is_a_cluster() {
 
 /// Most keys belong to other masters.
 #[tokio::test]
-async fn a_master_of_a_cluster_is_asked_for_keys_of_the_other() {
+async fn locking_through_one_cluster_master_leaves_no_lock_key_on_any_shard() {
     let cluster = RedisCluster::start().await.unwrap();
     let servers = cluster.shards();
     let redlock = over(&servers[..1])

@@ -8,7 +8,7 @@ use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, connected, lock_keys, milli
 
 /// The dead node may still have the key after a restart, so the other nodes must not have it.
 #[tokio::test]
-async fn closing_says_so_when_no_quorum_has_the_release() {
+async fn close_returns_false_when_a_release_has_not_reached_a_quorum() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
@@ -25,7 +25,7 @@ async fn closing_says_so_when_no_quorum_has_the_release() {
 
 /// `close` is already waiting when the runtime of the connection ends.
 #[test]
-fn closing_outlives_the_runtime_of_a_connection() {
+fn close_delivers_releases_although_the_runtime_of_the_connection_ends() {
     let (first, second) = (Runtime::new().unwrap(), Runtime::new().unwrap());
     let server = second.block_on(RedisServer::start()).unwrap();
     let proxy = second.block_on(Proxy::start(server.addr()));
@@ -58,7 +58,7 @@ fn closing_outlives_the_runtime_of_a_connection() {
 
 /// Thousands of releases wait for a node that comes back over a slow network.
 #[tokio::test]
-async fn closing_waits_for_what_is_owed_until_it_has_arrived() {
+async fn close_waits_until_thousands_of_pending_releases_reach_a_slow_node() {
     let server = RedisServer::start().await.unwrap();
     let proxy = Proxy::start(server.addr()).await;
     let url = format!("redis://{}", proxy.addr());

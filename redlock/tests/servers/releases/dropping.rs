@@ -26,7 +26,7 @@ fn a_guard_dropped_outside_a_runtime_releases() {
 }
 
 #[test]
-fn a_guard_whose_runtime_is_gone_can_be_dropped() {
+fn a_guard_dropped_after_its_runtime_has_ended_releases_its_lock() {
     let runtime = Runtime::new().unwrap();
     let servers = runtime.block_on(RedisServer::fleet(1)).unwrap();
     let inner = Runtime::new().unwrap();
@@ -80,7 +80,7 @@ async fn managers_dropped_with_their_guards_leave_no_key() {
 }
 
 #[test]
-fn a_release_outlives_the_runtime_of_its_connection() {
+fn a_release_is_delivered_after_the_runtime_of_its_connection_has_ended() {
     let (first, second) = (Runtime::new().unwrap(), Runtime::new().unwrap());
     let servers = second.block_on(RedisServer::fleet(1)).unwrap();
     let redlock = over(&servers)

@@ -12,7 +12,7 @@ use crate::support::{
 
 /// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never their release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_thousand_cycles_that_return_at_quorum_leave_no_key() {
+async fn three_thousand_lock_cycles_on_five_nodes_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = long_lived(&servers).await;
     for cycle in 0..3_000 {
@@ -24,7 +24,7 @@ async fn three_thousand_cycles_that_return_at_quorum_leave_no_key() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn acquisitions_dropped_on_their_way_leave_no_key() {
+async fn lock_requests_dropped_in_flight_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = over(&servers)
         .ttl(LONG_TTL)
@@ -89,7 +89,7 @@ async fn spin(patience: Duration) {
 
 /// The connection breaks while the lock is held. The release follows on the next connection.
 #[tokio::test]
-async fn a_release_is_owed_to_a_node_that_was_unreachable() {
+async fn a_release_is_delivered_when_an_unreachable_node_comes_back() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let proxy = testkit::Proxy::start(servers[0].addr()).await;
     let redlock = redlock::Redlock::builder()
@@ -132,7 +132,7 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
 
 /// `close` must not succeed while a node still needs the release.
 #[tokio::test]
-async fn a_release_that_is_owed_is_under_way() {
+async fn a_release_for_a_hung_node_makes_close_fail_and_is_delivered_later() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers)
         .node_timeout(2 * SECOND)
@@ -157,7 +157,7 @@ async fn a_release_that_is_owed_is_under_way() {
 
 /// A server that is busy with another script refuses the release, and gets it again later.
 #[tokio::test]
-async fn a_release_that_a_busy_node_refused_is_sent_again() {
+async fn a_release_that_a_busy_node_rejected_is_retried() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers)
         .ttl(LONG_TTL)

@@ -24,7 +24,7 @@ async fn guard_and_follower(redlock: &Redlock) -> (Guard, LockRequest) {
 }
 
 #[tokio::test]
-async fn a_thread_that_ends_releases_the_locks_in_its_variables() {
+async fn a_thread_that_ends_releases_the_locks_in_its_thread_locals() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let builders = [over(&servers), over(&servers)];
     let thread = std::thread::spawn(move || {

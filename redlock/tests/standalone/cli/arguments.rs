@@ -7,7 +7,7 @@ use crate::support::cli::{assert_status, bare, output, stderr, stdout};
 const NODES: (&str, &str) = ("REDLOCK_NODES", "redis://127.0.0.1:1");
 
 #[tokio::test]
-async fn what_cannot_be_used_is_named_with_its_value_and_what_is_allowed() {
+async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones() {
     type Case = (
         &'static [&'static str],
         (&'static str, &'static str),
@@ -181,7 +181,7 @@ async fn what_cannot_be_used_is_named_with_its_value_and_what_is_allowed() {
 }
 
 #[tokio::test]
-async fn a_bad_restart_guard_names_its_variable() {
+async fn the_error_for_an_invalid_restart_guard_names_the_environment_variable() {
     for value in ["soon", "0", "86401"] {
         let mut command = bare(&["preflight", "--json"]);
         command
@@ -203,7 +203,7 @@ async fn a_bad_restart_guard_names_its_variable() {
 }
 
 #[tokio::test]
-async fn misuse_is_json_too_where_json_is_asked_for() {
+async fn with_the_json_flag_usage_errors_are_printed_as_json() {
     let misused = output(bare(&["run", "--json"])).await;
     assert_status(&misused, 64);
     let error: Value = serde_json::from_str(&stderr(&misused)).unwrap();
@@ -219,7 +219,7 @@ async fn misuse_is_json_too_where_json_is_asked_for() {
 }
 
 #[tokio::test]
-async fn completions_know_every_verb() {
+async fn shell_completions_include_the_subcommands_and_flags() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         let output = output(bare(&["completions", shell])).await;
         assert_status(&output, 0);
@@ -243,7 +243,7 @@ async fn completions_know_every_verb() {
 }
 
 #[tokio::test]
-async fn help_tells_the_exit_statuses() {
+async fn the_help_of_redlock_run_lists_the_exit_statuses() {
     let output = output(bare(&["run", "--help"])).await;
     assert_status(&output, 0);
     for status in ["75", "69", "76", "64", "126", "127"] {
@@ -252,7 +252,7 @@ async fn help_tells_the_exit_statuses() {
 }
 
 #[tokio::test]
-async fn one_cause_on_several_nodes_is_said_once() {
+async fn a_cli_error_states_a_cause_shared_by_several_nodes_only_once() {
     let ports = [(); 5].map(|()| testkit::Port::draw().unwrap());
     let urls = ports
         .each_ref()

@@ -14,7 +14,7 @@ const VERBS: [&[&str]; 4] = [
 
 /// A password without percent-encoding may be refused.
 #[tokio::test]
-async fn passwords_are_shown_nowhere_whichever_characters_they_have() {
+async fn the_cli_never_prints_a_url_password_whatever_its_characters() {
     let passwords = (' '..='~').flat_map(|mark| {
         let password = ENDS.join(&mark.to_string());
         [encoded(&password), password]
@@ -47,7 +47,7 @@ async fn passwords_are_shown_nowhere_whichever_characters_they_have() {
 }
 
 #[tokio::test]
-async fn passwords_in_the_wrong_place_are_not_repeated() {
+async fn a_usage_error_does_not_print_the_password_of_a_misplaced_url() {
     let password = ENDS.join("!");
     is_not_repeated(&format!("redis://me:{password}@127.0.0.1:1")).await;
     is_not_repeated(&format!(
@@ -74,7 +74,7 @@ async fn is_not_repeated(url: &str) {
 }
 
 #[tokio::test]
-async fn a_key_in_the_place_of_its_file_is_not_repeated() {
+async fn a_private_key_passed_instead_of_its_file_path_is_not_printed() {
     let body = ENDS.join("+/") + "==";
     let lines = [
         "-----BEGIN PRIVATE KEY-----",

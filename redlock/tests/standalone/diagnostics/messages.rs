@@ -43,13 +43,13 @@ async fn ready_logs_one_line_while_it_waits_for_the_restart_guard() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_error_of_a_fresh_node_says_how_tests_skip_the_wait() {
+async fn the_error_for_a_just_started_node_mentions_restart_guard_off() {
     let error = over_fresh_nodes("tried").try_lock("job").await.unwrap_err();
     assert!(error.to_string().contains("`RestartGuard::Off`"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nested_lock_says_that_this_process_is_the_holder() {
+async fn the_error_of_a_nested_lock_names_this_process_as_the_holder() {
     let nodes = three_nodes();
     let with_default_owner = || {
         let handles = nodes.iter().cloned();
@@ -83,7 +83,7 @@ async fn a_nested_lock_says_that_this_process_is_the_holder() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_error_of_several_names_says_that_one_of_them_is_held() {
+async fn the_error_of_a_multi_key_lock_says_that_one_of_the_keys_is_held() {
     let nodes = three_nodes();
     let (holder, asker) = (process(&nodes, 1), process(&nodes, 2));
     let _guard = holder.lock("invoice").await.unwrap();

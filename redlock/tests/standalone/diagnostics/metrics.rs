@@ -61,7 +61,7 @@ async fn everything() {
 }
 
 #[test]
-fn what_happens_is_counted() {
+fn metrics_count_lock_attempts_handovers_renewals_and_losses() {
     let recorder = DebuggingRecorder::new();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -94,7 +94,7 @@ fn what_happens_is_counted() {
 }
 
 #[test]
-fn a_heal_that_the_node_refuses_is_not_counted() {
+fn the_heal_metric_does_not_count_a_heal_that_the_node_rejects() {
     let recorder = DebuggingRecorder::new();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -117,7 +117,7 @@ fn a_heal_that_the_node_refuses_is_not_counted() {
 }
 
 #[test]
-fn each_request_is_counted_once_with_its_outcome() {
+fn the_request_metric_counts_each_lock_request_once_with_its_outcome() {
     let recorder = DebuggingRecorder::new();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -15,7 +15,7 @@ async fn votes(redlock: &Redlock) -> Votes {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dead_nodes_are_silent_and_restarted_ones_vote_later() {
+async fn try_votes_counts_dead_nodes_as_silent_and_restarted_ones_as_voting_later() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     assert_eq!(votes(&redlock).await.voting(), 3);

@@ -15,7 +15,7 @@ async fn within_a_second(watch: &mut Watch) -> LockState {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_present_state_comes_first_and_then_only_changes() {
+async fn a_watch_yields_the_current_lock_state_and_then_only_changes() {
     let nodes = three_nodes();
     let leading = process(&nodes, 1).lock("leader").await.unwrap();
     let mut watch = process(&nodes, 2).watch("leader");
@@ -26,7 +26,7 @@ async fn the_present_state_comes_first_and_then_only_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_leader_is_shown_while_leaders_are_killed() {
+async fn a_watch_shows_each_new_holder_after_the_previous_one_is_cut_off() {
     let nodes = three_nodes();
     let mut watch = process(&nodes, 0).watch("leader");
     assert_eq!(watch.changed().await, LockState::Free);
@@ -41,7 +41,7 @@ async fn each_leader_is_shown_while_leaders_are_killed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_quorum_the_state_is_unknown_and_not_free() {
+async fn without_a_quorum_a_watch_reports_unknown_instead_of_free() {
     let nodes = three_nodes();
     let (redlock, links) = linked_process(&nodes, 1);
     let mut watch = redlock.watch("leader");
@@ -58,7 +58,7 @@ async fn without_a_quorum_the_state_is_unknown_and_not_free() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_that_depends_on_a_silent_node_is_unknown() {
+async fn watch_and_list_report_a_lock_as_unknown_if_a_dead_node_decides_it() {
     let nodes = three_nodes();
     let ((holder, links), redlock) = (linked_process(&nodes, 1), process(&nodes, 2));
     cut_off(&links[..1]);
@@ -77,7 +77,7 @@ async fn a_lock_that_depends_on_a_silent_node_is_unknown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_invalid_name_is_unknown_with_its_reason() {
+async fn watching_an_invalid_lock_name_yields_unknown_with_the_reason() {
     let state = process(&three_nodes(), 1).watch("").changed().await;
     let LockState::Unknown { nodes, .. } = &state else {
         panic!("{state}")

@@ -30,7 +30,7 @@ async fn assert_survives(guard: &Guard, nodes: &[SimNode]) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_survives_a_failure_although_a_node_was_taken_when_it_was_won() {
+async fn a_lease_won_while_a_rival_held_one_node_survives_the_failure_of_another() {
     for is_reader in [false, true] {
         let nodes = three();
         let obstacle = manager(&nodes[2..]).lock("job").await.unwrap();
@@ -48,7 +48,7 @@ async fn a_lease_survives_a_failure_although_a_node_was_taken_when_it_was_won() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_survives_a_failure_although_a_node_was_down_when_it_was_won() {
+async fn a_lease_won_while_one_node_was_down_survives_the_failure_of_another() {
     let nodes = three();
     nodes[2].stop();
     let guard = manager(&nodes).lock("job").await.unwrap();
@@ -58,7 +58,7 @@ async fn a_lease_survives_a_failure_although_a_node_was_down_when_it_was_won() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_was_handed_over_reaches_the_other_nodes_too() {
+async fn a_handed_over_lease_on_a_bare_quorum_survives_a_node_failure() {
     let nodes = three();
     let obstacle = manager(&nodes[2..]).lock("job").await.unwrap();
     let redlock = manager(&nodes);
@@ -90,7 +90,7 @@ async fn a_lease_without_renewal_is_not_prolonged_although_a_node_lacks_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_another_client_has_had_meanwhile_is_not_brought_back() {
+async fn a_lease_is_lost_and_not_restored_after_another_client_has_held_the_lock() {
     let nodes = three();
     let obstacle = manager(&nodes[2..]).lock("job").await.unwrap();
     let (first, second) = (manager(&nodes), manager(&nodes));
@@ -168,7 +168,7 @@ async fn renewals_are_not_early_if_every_node_has_granted_or_is_down_or_silent()
 }
 
 #[tokio::test(start_paused = true)]
-async fn early_renewals_back_off_and_are_shared_by_readers() {
+async fn early_renewals_of_a_bare_quorum_lease_back_off_and_are_shared_by_readers() {
     for readers in [1, 20] {
         let nodes = three();
         let _obstacle = manager(&nodes[2..]).lock("job").await.unwrap();

@@ -23,7 +23,7 @@ fn assert_is_margin(validity: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_is_renewed_is_never_expiring() {
+async fn expiring_does_not_resolve_while_the_lease_is_renewed() {
     let (redlock, _node) = simulated();
     let guard = redlock.lock("job").ttl(10 * SECOND).await.unwrap();
     let half_the_ttl = guard.expiring(5 * SECOND);
@@ -31,7 +31,7 @@ async fn a_lease_that_is_renewed_is_never_expiring() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_node_leaves_the_holder_its_margin() {
+async fn expiring_resolves_a_full_margin_before_the_deadline_when_the_node_hangs() {
     let node = SimNode::new("a").over(SimNetwork::new(), 1);
     let network = node.link();
     let redlock = unguarded().node(node).build().unwrap();
@@ -47,7 +47,7 @@ async fn a_silent_node_leaves_the_holder_its_margin() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_was_expiring_can_recover() {
+async fn an_expiring_lease_recovers_when_its_node_comes_back() {
     let (redlock, node) = simulated();
     let guard = redlock.lock("job").await.unwrap();
     node.stop();
@@ -59,7 +59,7 @@ async fn a_lease_that_was_expiring_can_recover() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_end_of_max_hold_and_of_a_lease_without_renewal_are_announced() {
+async fn expiring_resolves_before_max_hold_and_before_an_unrenewed_lease_ends() {
     let (redlock, _node) = simulated();
     for request in [
         redlock.lock("limited").max_hold(60 * SECOND),
@@ -72,7 +72,7 @@ async fn the_end_of_max_hold_and_of_a_lease_without_renewal_are_announced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_sudden_end_is_told_at_once() {
+async fn expiring_resolves_at_once_when_the_lease_is_lost_or_released() {
     let (redlock, node) = simulated();
     let guard = redlock.lock("job").await.unwrap();
     node.stop();
@@ -91,7 +91,7 @@ async fn a_sudden_end_is_told_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_margin_is_the_loss_and_an_endless_one_is_now() {
+async fn expiring_resolves_at_the_loss_with_zero_margin_and_at_once_with_the_maximum() {
     let (redlock, _node) = simulated();
     let guard = redlock.lock("job").renew(false).await.unwrap();
     assert!(guard.expiring(Duration::MAX).now_or_never().is_some());

@@ -96,7 +96,7 @@ async fn told(way: Way, state: &[Health]) -> Option<LossReason> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_way_tells_of_a_loss_beside_any_faulty_minority_in_any_order_of_answers() {
+async fn every_guard_operation_reports_a_lost_lock_despite_a_faulty_minority_of_nodes() {
     let mut missed = Vec::new();
     for state in (1..=5).flat_map(states) {
         for way in [
@@ -122,7 +122,7 @@ async fn every_way_tells_of_a_loss_beside_any_faulty_minority_in_any_order_of_an
 
 /// The dead node and the hung one may still have the lease.
 #[tokio::test(start_paused = true)]
-async fn one_refusal_is_no_loss_and_delays_the_caller_by_the_node_timeout_at_most() {
+async fn a_rejection_by_one_node_is_no_lock_loss_and_costs_at_most_the_node_timeout() {
     let (redlock, nodes) = Scripted::manager(3);
     let guard = redlock.lock("job").await.unwrap();
     take_away(&nodes, &[Health::Dead, Health::Healthy, Health::Hung]);

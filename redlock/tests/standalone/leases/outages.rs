@@ -142,7 +142,7 @@ async fn stops_in_time(holder: Holder, outage: Outage, phase: u32) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_holder_survives_the_promised_outage_at_every_phase_and_stops_in_time_in_a_longer_one() {
+async fn a_holder_survives_the_documented_outage_and_is_warned_in_time_of_a_longer_one() {
     assert!(Holder::command(10 * SECOND, 3 * SECOND).survives() >= millis(5_500));
     let mut wrong = Vec::new();
     for holder in Holder::all() {
@@ -177,7 +177,7 @@ async fn a_renewal_is_tried_twice_before_half_of_the_ttl_is_left() {
 
 /// A round trip takes longer than the pause between two tries.
 #[tokio::test(start_paused = true)]
-async fn a_lease_on_distant_nodes_is_kept() {
+async fn a_lease_stays_renewed_on_nodes_with_a_round_trip_of_two_seconds() {
     let (redlock, links) = linked_process(&three_nodes(), 1);
     let guard = redlock.lock("job").await.unwrap();
     guard.renew_fast();
@@ -189,7 +189,7 @@ async fn a_lease_on_distant_nodes_is_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_nodes_get_few_retries_however_many_leases_wait_for_them() {
+async fn a_slow_node_gets_few_renewal_retries_even_with_many_leases() {
     let (redlock, nodes) = Scripted::manager(1);
     let guards = take_many(&redlock, 200).await;
     nodes[0].answer_after(2 * SECOND);

@@ -6,7 +6,7 @@ use crate::support::{SECOND, count_lost, millis, take_many};
 
 /// Every renewal has a quorum at once. The third answer always comes too late.
 #[tokio::test(start_paused = true)]
-async fn a_silent_node_holds_up_no_renewals() {
+async fn one_silent_node_of_three_does_not_delay_renewals() {
     let nodes: Vec<_> = (0..3_u64)
         .map(|number| {
             let quick = SimNetwork::new().latency(millis(1)..=millis(1));
@@ -85,7 +85,7 @@ async fn without_renewal_a_lease_ends_at_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_extension_lengthens_and_never_shortens() {
+async fn extend_lengthens_a_lease_and_never_shortens_it() {
     let (redlock, _) = simulated(3);
     let guard = redlock
         .lock("job")
@@ -101,7 +101,7 @@ async fn an_extension_lengthens_and_never_shortens() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn loss_drops_the_work_and_release_ends_the_watch() {
+async fn a_lost_lease_cancels_the_work_of_run_and_a_release_resolves_lost() {
     let (redlock, nodes) = simulated(3);
     let work = redlock.lock("job").ttl(3 * SECOND).renew(false);
     let ran = work
@@ -120,7 +120,7 @@ async fn loss_drops_the_work_and_release_ends_the_watch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn loss_in_the_moment_the_work_ends_wins() {
+async fn run_reports_a_loss_if_the_lease_expires_just_as_the_work_ends() {
     let (redlock, _) = simulated(3);
     let work = redlock.lock("job").ttl(3 * SECOND).renew(false);
     // Blocks until after the deadline, and then ends without another await.

@@ -27,7 +27,7 @@ async fn client(nodes: &[SimNode], seed: u64) -> (Redlock, Vec<SimLink>) {
 
 /// The steps are those under "Restarted nodes" in `docs/safety.md`.
 #[tokio::test(start_paused = true)]
-async fn a_restarted_node_does_not_count_for_the_holder_and_for_a_slow_attempt() {
+async fn a_restarted_node_never_counts_for_both_the_holder_and_a_slow_rival() {
     let nodes = three_nodes();
     let (a, links_of_a) = client(&nodes, 1).await;
     let (b, links_of_b) = client(&nodes, 2).await;
@@ -66,7 +66,7 @@ async fn a_restarted_node_does_not_count_for_the_holder_and_for_a_slow_attempt()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_with_the_default_ttl_heals_a_restarted_node_long_before_the_node_votes() {
+async fn a_lease_is_restored_on_a_restarted_node_before_its_quarantine_ends() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     let _guard = redlock.lock("job").await.unwrap();

@@ -21,7 +21,7 @@ async fn take_all(redlock: &Redlock, count: usize) -> Vec<Guard> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn as_many_tasks_as_names_get_them_at_the_same_time() {
+async fn lock_any_gives_64_tasks_64_different_names_concurrently() {
     let redlock = process(&three_nodes(), 1);
     assert!(redlock.ready(SECOND).await);
     let start = Instant::now();
@@ -36,7 +36,7 @@ async fn as_many_tasks_as_names_get_them_at_the_same_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_begin_at_random_names() {
+async fn try_lock_any_picks_a_random_free_name() {
     let redlock = process(&three_nodes(), 1);
     let mut taken = BTreeSet::new();
     for _ in 0..60 {
@@ -47,7 +47,7 @@ async fn requests_begin_at_random_names() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_does_not_wait_finds_the_last_free_name() {
+async fn lock_any_without_waiting_finds_the_last_free_name() {
     let nodes = three_nodes();
     let (holder, redlock) = (process(&nodes, 1), process(&nodes, 2));
     let _held = take_all(&holder, 63).await;
@@ -74,7 +74,7 @@ async fn a_request_that_does_not_wait_finds_the_last_free_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_release_of_any_name_wakes_a_waiter_of_another_process() {
+async fn releasing_any_name_wakes_a_lock_any_waiter_in_another_process() {
     let nodes = three_nodes();
     let (holder, redlock) = (process(&nodes, 1), process(&nodes, 2));
     for slot in 0..8 {
@@ -90,7 +90,7 @@ async fn a_release_of_any_name_wakes_a_waiter_of_another_process() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_waiter_keeps_one_name_when_all_are_released_together() {
+async fn a_lock_any_waiter_keeps_only_one_name_when_all_are_released_together() {
     for holder_is_own in [true, false] {
         let nodes = three_nodes();
         let redlock = process(&nodes, 1);
@@ -110,7 +110,7 @@ async fn a_waiter_keeps_one_name_when_all_are_released_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tasks_of_a_process_are_served_in_order_beside_those_that_want_one_name() {
+async fn lock_any_and_lock_waiters_of_one_process_are_served_in_arrival_order() {
     let redlock = process(&three_nodes(), 1);
     let mut held = take_all(&redlock, 2).await;
     let turn = async |task: u64| {
@@ -133,7 +133,7 @@ async fn tasks_of_a_process_are_served_in_order_beside_those_that_want_one_name(
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_name_of_a_killed_holder_comes_back_after_its_ttl_while_others_change_hands() {
+async fn lock_any_gets_the_name_of_a_dead_holder_after_its_ttl_while_others_are_busy() {
     let nodes = three_nodes();
     let ((holder, links), redlock) = (linked_process(&nodes, 1), process(&nodes, 2));
     let start = Instant::now();
@@ -158,7 +158,7 @@ async fn the_name_of_a_killed_holder_comes_back_after_its_ttl_while_others_chang
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_is_dropped_at_any_moment_leaves_no_key_and_blocks_no_other() {
+async fn a_dropped_lock_any_request_leaves_no_key_and_blocks_no_other_request() {
     for moment in 0..40 {
         let nodes = three_nodes();
         let redlock = process(&nodes, moment);
@@ -180,7 +180,7 @@ async fn a_request_that_is_dropped_at_any_moment_leaves_no_key_and_blocks_no_oth
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_is_not_polled_blocks_no_other() {
+async fn an_unpolled_lock_any_request_blocks_no_other_request() {
     let redlock = process(&three_nodes(), 1);
     let held = take_all(&redlock, 2).await;
     let mut forgotten = redlock.lock_any(names(2));
@@ -192,7 +192,7 @@ async fn a_request_that_is_not_polled_blocks_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn new_readers_of_a_name_wait_behind_a_request_for_any() {
+async fn new_readers_wait_behind_a_waiting_lock_any_request() {
     let nodes = three_nodes();
     let (readers, redlock) = (process(&nodes, 1), process(&nodes, 2));
     let reader = readers.lock_shared("gpu:0").await.unwrap();
@@ -210,7 +210,7 @@ async fn new_readers_of_a_name_wait_behind_a_request_for_any() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_is_no_contention() {
+async fn lock_any_reports_an_outage_as_unavailable_instead_of_contended() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     nodes[..2].iter().for_each(SimNode::stop);
@@ -221,7 +221,7 @@ async fn an_outage_is_no_contention() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_that_depends_on_a_silent_node_does_not_hide_a_free_one() {
+async fn try_lock_any_finds_a_free_name_while_another_depends_on_a_silent_node() {
     for seed in 2..12 {
         let nodes = three_nodes();
         let (holder, holder_links) = linked_process(&nodes, 1);
@@ -236,7 +236,7 @@ async fn a_name_that_depends_on_a_silent_node_does_not_hide_a_free_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_takes_the_options_of_a_lock() {
+async fn lock_any_applies_owner_ttl_fence_floor_and_key_prefix() {
     let builder = Redlock::builder().node(SimNode::new("a"));
     let redlock = builder.key_prefix("app:").build().unwrap();
     let request = redlock.lock_any(names(1)).owner("job 17").ttl(SECOND);
@@ -249,7 +249,7 @@ async fn a_request_takes_the_options_of_a_lock() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn bad_names_are_refused_before_any_request() {
+async fn lock_any_rejects_invalid_names_before_contacting_a_node() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     for (names, expected) in [

@@ -16,7 +16,7 @@ async fn keep_busy(redlock: Redlock) {
 
 /// Sixteen tasks of one process hand the lock to each other without a pause.
 #[tokio::test(start_paused = true)]
-async fn busy_tasks_give_a_turn_to_another_process_and_to_a_request_for_several_names() {
+async fn busy_tasks_starve_neither_another_process_nor_a_multi_key_request() {
     let nodes = three_nodes();
     let (busy, other) = (process(&nodes, 1), process(&nodes, 2));
     let mut tasks: JoinSet<_> = (0..16).map(|_| keep_busy(busy.clone())).collect();

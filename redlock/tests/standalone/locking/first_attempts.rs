@@ -7,7 +7,7 @@ use crate::support::simulated::{process, three_nodes};
 use crate::support::{SECOND, millis};
 
 #[tokio::test(start_paused = true)]
-async fn a_task_keeps_its_place_when_its_first_attempt_fails() {
+async fn a_waiter_keeps_its_place_in_the_queue_when_its_first_attempt_fails() {
     let nodes = three_nodes();
     let (redlock, other) = (process(&nodes, 1), process(&nodes, 2));
     let held = other.lock("job").await.unwrap();
@@ -21,7 +21,7 @@ async fn a_task_keeps_its_place_when_its_first_attempt_fails() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_next_task_asks_as_soon_as_a_first_attempt_is_dropped() {
+async fn the_next_waiter_tries_at_once_when_the_first_lock_request_is_dropped() {
     let redlock = process(&three_nodes(), 1);
     redlock.lock("warm-up").await.unwrap().abandon();
     let mut first = redlock.lock("job");
@@ -35,7 +35,7 @@ async fn the_next_task_asks_as_soon_as_a_first_attempt_is_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_first_attempt_that_is_no_longer_polled_keeps_the_name_for_one_ttl() {
+async fn an_unpolled_first_lock_request_blocks_the_lock_only_for_its_ttl() {
     let redlock = process(&three_nodes(), 1);
     let mut first = redlock.lock("job").ttl(2 * SECOND);
     assert!((&mut first).now_or_never().is_none());

@@ -7,7 +7,7 @@ use crate::support::{SECOND, millis};
 
 /// `select!` and buffered streams keep futures that they have polled only once.
 #[tokio::test(start_paused = true)]
-async fn futures_that_are_not_polled_any_more_block_no_others() {
+async fn unpolled_lock_requests_do_not_block_requests_for_other_locks() {
     let near = SimNetwork::new().latency(millis(1)..=millis(1));
     let node = SimNode::new("node").over(near, 1);
     let redlock = Redlock::builder()

@@ -21,7 +21,7 @@ fn simulated(nodes: &[SimNode], ttl: Duration) -> Redlock {
 
 /// The clock is paused, so the time in which the process may keep the lease does not pass.
 #[tokio::test(start_paused = true)]
-async fn the_same_keys_and_ttl_are_handed_over_with_the_next_token() {
+async fn a_released_lease_is_handed_to_a_local_waiter_with_the_next_fencing_token() {
     let nodes = [SimNode::new("a"), SimNode::new("b"), SimNode::new("c")];
     let redlock = simulated(&nodes, 10 * SECOND);
     let first = with_tokens(&redlock, "order:42").await;
@@ -41,7 +41,7 @@ async fn the_same_keys_and_ttl_are_handed_over_with_the_next_token() {
 
 /// The clock is paused, so the remaining time is exact to the millisecond.
 #[tokio::test(start_paused = true)]
-async fn a_lease_with_little_time_left_is_extended_before_it_is_taken() {
+async fn a_lease_with_little_time_left_is_extended_before_a_handover() {
     let nodes = [SimNode::new("a"), SimNode::new("b"), SimNode::new("c")];
     let redlock = simulated(&nodes, millis(160));
     for (held, extended) in [(10, false), (90, true)] {
@@ -79,7 +79,7 @@ async fn a_lease_with_little_time_left_is_extended_before_it_is_taken() {
 
 /// The lease cannot be extended, and its remaining time is too short to be useful.
 #[tokio::test(start_paused = true)]
-async fn a_lease_with_little_time_left_that_cannot_be_extended_is_not_taken() {
+async fn a_nearly_expired_lease_that_cannot_be_extended_is_not_handed_over() {
     let nodes = [SimNode::new("a"), SimNode::new("b"), SimNode::new("c")];
     let redlock = simulated(&nodes, millis(160));
     let before = redlock.lock("order:42").await.unwrap();
@@ -137,7 +137,7 @@ async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wait_that_runs_out_behind_others_says_what_it_waited_for() {
+async fn a_timeout_in_the_local_queue_reports_contention_with_a_retry_time() {
     let nodes = [SimNode::new("a"), SimNode::new("b"), SimNode::new("c")];
     let redlock = simulated(&nodes, 10 * SECOND);
     let guard = redlock.lock("order:42").await.unwrap();
@@ -183,7 +183,7 @@ async fn a_first_waiter_that_is_not_polled_blocks_no_other() {
 
 /// The waiter was polled a moment ago, so it gets the lease.
 #[tokio::test(start_paused = true)]
-async fn a_lease_is_not_renewed_until_its_waiter_has_taken_it() {
+async fn a_handed_over_lease_is_not_renewed_while_its_waiter_is_not_polled() {
     let (nodes, ttl) = ([SimNode::new("node")], 10 * SECOND);
     let (redlock, other) = (simulated(&nodes, ttl), simulated(&nodes, ttl));
     let guard = with_tokens(&redlock, "order:42").await;
@@ -203,7 +203,7 @@ async fn a_lease_is_not_renewed_until_its_waiter_has_taken_it() {
 
 /// The task takes the lease after the time of its first renewal. A renewal may take longer than the lease lasts.
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_is_taken_late_is_renewed() {
+async fn a_handed_over_lease_is_renewed_although_its_waiter_is_polled_late() {
     let builder = Redlock::builder()
         .node(SimNode::new("node"))
         .restart_guard(RestartGuard::Off);

@@ -17,7 +17,7 @@ async fn is_free(redlock: &Redlock) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_is_dropped_at_any_moment_leaves_no_key() {
+async fn a_dropped_request_with_a_long_hold_at_least_leaves_the_lock_free() {
     for phase in PHASES {
         let nodes = three_nodes();
         let redlock = process(&nodes, 1);
@@ -31,7 +31,7 @@ async fn a_request_that_is_dropped_at_any_moment_leaves_no_key() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_is_cut_off_at_any_moment_keeps_the_name_only_if_it_has_won() {
+async fn a_cut_off_request_with_a_long_hold_at_least_keeps_the_lock_only_if_it_won() {
     let mut results = Vec::new();
     for phase in PHASES {
         let nodes = three_nodes();
@@ -56,7 +56,7 @@ async fn a_client_that_is_cut_off_at_any_moment_keeps_the_name_only_if_it_has_wo
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_release_gives_the_key_to_a_node_that_a_rival_had_at_first() {
+async fn a_release_with_a_long_hold_at_least_writes_the_key_to_a_node_that_lacked_it() {
     let nodes = three_nodes();
     let rival = process(&nodes[2..], 2).lock("report").await.unwrap();
     let request = process(&nodes, 1).try_lock("report").hold_at_least(HOUR);
@@ -77,7 +77,7 @@ async fn a_release_gives_the_key_to_a_node_that_a_rival_had_at_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_release_neither_overwrites_a_rival_nor_outwaits_its_own_lease() {
+async fn a_release_with_a_long_hold_at_least_is_prompt_and_keeps_the_key_of_a_rival() {
     for max_hold in [millis(40), HOUR] {
         let nodes = three_nodes();
         let rival = process(&nodes[2..], 2).lock("report").await.unwrap();

@@ -20,7 +20,7 @@ async fn places(redlock: &Redlock) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_takes_one_place_however_its_readers_come() {
+async fn all_readers_of_a_process_share_one_entry_in_the_reader_list() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     let together = (0..300).map(|_| redlock.try_lock_shared("catalog"));
@@ -48,7 +48,7 @@ async fn a_process_takes_one_place_however_its_readers_come() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_reader_has_the_ttl_and_the_token_that_it_asks_for() {
+async fn a_reader_that_joins_later_gets_its_own_ttl_and_fence_floor() {
     let redlock = process(&three_nodes(), 1);
     let first = redlock.lock_shared("catalog").await.unwrap();
     sleep(2 * SECOND).await;
@@ -96,7 +96,7 @@ async fn a_late_reader_does_not_hide_that_the_others_have_lost_the_lock() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn beyond_256_places_a_new_process_waits_and_a_listed_one_does_not() {
+async fn a_full_reader_list_blocks_a_new_process_but_not_a_listed_one() {
     let nodes = three_nodes();
     let listed = process(&nodes, 1);
     let mut readers: Vec<Guard> = Vec::new();
@@ -129,7 +129,7 @@ async fn beyond_256_places_a_new_process_waits_and_a_listed_one_does_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn refused_readers_that_overlap_keep_no_writer_out() {
+async fn overlapping_rejected_read_attempts_do_not_starve_a_writer() {
     let nodes = three_nodes();
     let (redlock, links) = linked_process(&nodes, 1);
     let writer = process(&nodes, 2);
@@ -156,7 +156,7 @@ async fn refused_readers_that_overlap_keep_no_writer_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reader_that_leaves_before_the_others_is_told_of_a_loss() {
+async fn releasing_one_of_several_readers_reports_a_lost_lock() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     let readers = (0..3).map(|_| redlock.lock_shared("catalog"));

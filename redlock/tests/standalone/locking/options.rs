@@ -10,7 +10,7 @@ use crate::support::simulated::{process, three_nodes};
 use crate::support::{SECOND, millis};
 
 #[tokio::test(start_paused = true)]
-async fn others_see_the_owner_of_each_lease_although_tasks_queue() {
+async fn inspect_shows_the_owner_of_each_lease_as_queued_tasks_take_turns() {
     let nodes = three_nodes();
     let (redlock, other) = (process(&nodes, 1), process(&nodes, 2));
     let turn = async |owner: Option<&str>| {
@@ -39,7 +39,7 @@ async fn others_see_the_owner_of_each_lease_although_tasks_queue() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_owner_stays_through_renewals_and_is_for_one_lock_alone() {
+async fn a_request_owner_survives_renewals_and_applies_to_that_lock_only() {
     let redlock = process(&three_nodes(), 1);
     let _own = redlock.lock("import").owner("job 17").await.unwrap();
     let _plain = redlock.lock("export").await.unwrap();
@@ -52,7 +52,7 @@ async fn an_owner_stays_through_renewals_and_is_for_one_lock_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_owner_with_quotes_comes_back_as_it_was_given() {
+async fn an_owner_with_quotes_is_returned_unchanged_by_watch_list_and_inspect() {
     let redlock = process(&three_nodes(), 1);
     let owner = r#"{"job":"Ada's","user":"LAB\ada"}"#;
     let _guard = redlock.lock("import").owner(owner).await.unwrap();
@@ -78,7 +78,7 @@ async fn readers_with_owners_of_their_own_hold_a_lock_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bad_owner_is_refused_before_any_request() {
+async fn an_invalid_owner_is_rejected_before_contacting_a_node() {
     let nodes = three_nodes();
     let redlock = process(&nodes, 1);
     for (owner, shown) in [
@@ -98,7 +98,7 @@ async fn a_bad_owner_is_refused_before_any_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_from_an_sql_column_is_a_floor() {
+async fn an_i64_in_range_converts_to_a_fencing_token_usable_as_a_fence_floor() {
     let redlock = process(&three_nodes(), 1);
     let column: i64 = 1 << 52;
     let request = redlock

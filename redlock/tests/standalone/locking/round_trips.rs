@@ -59,7 +59,7 @@ async fn the_first_try_lock_succeeds_although_it_has_to_connect() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_takes_one_round_trip_even_right_after_a_drop() {
+async fn a_lock_takes_one_round_trip_even_right_after_a_guard_is_dropped() {
     for distance in DISTANCES {
         let client = Client::connected(&three_nodes(), distance).await;
         for (case, request) in [
@@ -79,7 +79,7 @@ async fn a_lock_takes_one_round_trip_even_right_after_a_drop() {
 
 /// The tasks ask at different moments, so the requests of other tasks are in flight.
 #[tokio::test(start_paused = true)]
-async fn sixteen_tasks_with_their_own_names_take_one_round_trip_each() {
+async fn concurrent_locks_on_different_names_take_one_round_trip_each() {
     for distance in DISTANCES {
         let client = Client::connected(&three_nodes(), distance).await;
         let task = async |task: u64| {
@@ -117,7 +117,7 @@ async fn two_hung_or_dead_nodes_of_five_add_no_round_trip() {
 
 /// The release and its notice take one round trip, and the waiter's attempt takes the second.
 #[tokio::test(start_paused = true)]
-async fn a_waiter_of_another_process_has_the_lock_two_round_trips_after_a_drop() {
+async fn a_waiter_in_another_process_gets_the_lock_two_round_trips_after_release() {
     for distance in DISTANCES {
         let nodes = three_nodes();
         let holder = Client::connected(&nodes, distance).await;

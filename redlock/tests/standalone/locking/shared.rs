@@ -7,7 +7,7 @@ use crate::support::millis;
 
 /// The process has one queue, so a later task does not go first.
 #[tokio::test(start_paused = true)]
-async fn tasks_of_a_process_keep_their_order() {
+async fn readers_and_writers_of_one_process_are_served_in_arrival_order() {
     let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
     let present = redlock.lock_shared("catalog").await.unwrap();
     let writer = tokio::spawn(redlock.lock("catalog"));

@@ -33,7 +33,7 @@ async fn a_waiting_process_gets_the_lock_within_two_leases_of_any_length() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_says_whether_another_process_wanted_its_lock() {
+async fn was_contended_tells_whether_another_process_wanted_the_lock() {
     let nodes = three_nodes();
     let (first, second) = (process(&nodes, 1), process(&nodes, 2));
     let guard = first.lock("job").await.unwrap();

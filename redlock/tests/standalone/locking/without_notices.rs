@@ -39,7 +39,7 @@ async fn keep_busy(redlock: Redlock, work: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_busy_process_lets_a_waiting_one_in_after_its_present_work() {
+async fn without_release_notices_a_busy_process_still_yields_the_lock_to_a_waiter() {
     for (tasks, work) in [
         (2, millis(1)),
         (1, millis(1)),

@@ -7,13 +7,13 @@ use redlock::{Cause, Node, Redlock, SimNetwork, SimNode};
 use crate::support::millis;
 
 #[tokio::test]
-async fn sim_node() {
+async fn a_simulated_node_passes_the_node_conformance_suite() {
     conformance(SimNode::new("sim")).await;
 }
 
 /// Without the delay, no request would ever be in flight during the tests.
 #[tokio::test]
-async fn sim_node_over_a_slow_network() {
+async fn a_simulated_node_behind_a_slow_network_passes_the_conformance_suite() {
     let slow = SimNetwork::new().latency(millis(0)..=millis(3));
     conformance(SimNode::new("sim").over(slow, 7)).await;
 }
@@ -62,7 +62,7 @@ impl Node for Own {
 }
 
 #[tokio::test]
-async fn a_node_of_another_kind_can_give_every_answer() {
+async fn a_custom_node_implementation_supports_locks_inspect_and_preflight() {
     let redlock = Redlock::builder()
         .node(Own(std::sync::OnceLock::new()))
         .build()

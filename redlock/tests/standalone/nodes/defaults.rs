@@ -40,7 +40,7 @@ async fn every_operation_works_on_a_distant_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_timeout_follows_the_distance_unless_it_was_set() {
+async fn the_node_timeout_adapts_to_the_round_trip_time_unless_it_is_configured() {
     let fixed = Redlock::builder().node_timeout(millis(120));
     for (builder, round_trip, expected) in [
         (Redlock::builder(), 2, 50),

@@ -15,7 +15,7 @@ fn fresh() -> redlock::Builder {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_waits_by_default_until_fresh_nodes_vote_however_long_leases_are() {
+async fn the_default_wait_outlasts_the_quarantine_of_new_nodes_for_any_max_ttl() {
     for max_ttl in [SECOND, 10 * SECOND, 60 * SECOND] {
         let redlock = fresh().ttl(SECOND).max_ttl(max_ttl).build().unwrap();
         redlock.lock("job").await.unwrap().release().await.unwrap();
@@ -23,7 +23,7 @@ async fn a_lock_waits_by_default_until_fresh_nodes_vote_however_long_leases_are(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_program_can_wait_until_a_quorum_votes() {
+async fn ready_waits_until_a_quorum_of_nodes_has_left_quarantine() {
     let redlock = fresh().ttl(SECOND).max_ttl(30 * SECOND).build().unwrap();
     assert!(!redlock.ready(30 * SECOND).await);
     assert!(redlock.ready(2 * SECOND).await);

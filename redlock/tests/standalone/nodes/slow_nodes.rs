@@ -8,7 +8,7 @@ use crate::support::{SECOND, millis, warm_up};
 
 /// A manager connects before its first lock. This takes as long as the answers, not as long as the timeout.
 #[tokio::test(start_paused = true)]
-async fn the_first_lock_waits_for_the_answers_of_its_nodes_only() {
+async fn the_first_lock_does_not_wait_out_the_node_timeout_when_nodes_respond() {
     let builder = Redlock::builder()
         .node(SimNode::new("one"))
         .node(SimNode::new("two"))
@@ -37,7 +37,7 @@ fn at_distance(node: &SimNode, one_way: Duration) -> (Redlock, SimLink) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn preflight_forgives_two_late_answers_but_not_three() {
+async fn preflight_tolerates_two_late_responses_but_not_three() {
     for (late, ineligible) in [(2, None), (3, Some(Cause::Timeout))] {
         let (redlock, link) = at_distance(&SimNode::new("a"), millis(1));
         warm_up(&redlock).await;
@@ -78,7 +78,7 @@ async fn preflight_warns_that_a_restarted_node_is_too_slow() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_after_a_slow_connect_names_the_whole_wait() {
+async fn a_timeout_error_after_a_slow_connect_reports_the_total_wait() {
     let (redlock, _) = at_distance(&SimNode::new("a"), millis(800));
     let error = redlock.try_lock("order:42").await.unwrap_err();
     assert!(

@@ -6,7 +6,7 @@ use tokio::net::TcpListener;
 use crate::support::{failures, unguarded};
 
 #[tokio::test]
-async fn a_port_that_is_not_redis_is_an_unexpected_answer() {
+async fn a_server_that_is_not_redis_is_reported_as_a_protocol_error() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {

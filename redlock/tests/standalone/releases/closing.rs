@@ -6,7 +6,7 @@ use tracing::Level;
 use crate::support::{SECOND, count_lost, logs, millis, take_many};
 
 #[tokio::test(start_paused = true)]
-async fn closing_waits_for_simulated_nodes_too() {
+async fn close_waits_until_a_stopped_simulated_node_gets_its_release() {
     let node = SimNode::new("node");
     let near = node.over(SimNetwork::new().latency(millis(1)..=millis(1)), 1);
     let builder = Redlock::builder()
@@ -30,7 +30,7 @@ async fn closing_waits_for_simulated_nodes_too() {
 
 /// Other tests of the process may close a manager too, but none with this many guards.
 #[tokio::test(start_paused = true)]
-async fn closing_releases_no_guard_and_warns_with_their_number() {
+async fn close_keeps_live_guards_valid_and_logs_a_warning_with_their_count() {
     logs::keep();
     let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
     let mut guards = take_many(&redlock, 35).await;

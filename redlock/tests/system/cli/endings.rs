@@ -35,7 +35,7 @@ struct Case {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_first_job_is_over_before_the_second_begins() {
+async fn however_redlock_run_is_ended_its_job_is_over_before_the_next_one_starts() {
     let server = RedisServer::builder().start().await.unwrap();
     let signals = FORWARDED.into_iter().chain(OTHERS).chain(SURVIVED);
     let endings = signals

@@ -72,7 +72,7 @@ async fn ctrl_c_ends_the_background_processes_of_a_script_before_the_lock() {
 }
 
 #[tokio::test]
-async fn a_job_from_the_background_reads_its_answer_after_fg() {
+async fn a_background_job_reads_terminal_input_after_fg() {
     let (_server, jobs) = jobs().await;
     let mut shell = Shell::start(&jobs).await;
     // `wait` returns when the shell has seen the job stop.
@@ -85,7 +85,7 @@ async fn a_job_from_the_background_reads_its_answer_after_fg() {
 }
 
 #[tokio::test]
-async fn ctrl_c_reaches_a_job_under_timeout() {
+async fn ctrl_c_reaches_a_job_under_the_timeout_command() {
     let (_server, jobs) = jobs().await;
     let mut shell = Shell::start(&jobs).await;
     shell.press("./locked -- timeout 60 ./work 0\n").await;
@@ -161,7 +161,7 @@ async fn a_job_that_is_stopped_for_longer_than_its_lease_never_continues() {
 }
 
 #[tokio::test]
-async fn a_pager_behind_the_job_keeps_the_terminal() {
+async fn a_pager_that_the_job_is_piped_into_can_still_read_the_terminal() {
     let (_server, jobs) = jobs().await;
     let mut shell = Shell::start(&jobs).await;
     let pager = "{ while [ ! -e log ]; do sleep 0.1; done; ./ask < /dev/tty; touch end; }";
@@ -197,7 +197,7 @@ async fn a_background_job_under_timeout_goes_on_while_one_of_its_processes_is_pa
 }
 
 #[tokio::test]
-async fn a_background_job_under_timeout_reads_its_answer_after_fg() {
+async fn a_background_job_under_timeout_reads_terminal_input_after_fg() {
     let (_server, jobs) = jobs().await;
     jobs.write("steps", &format!("{LOCKED} timeout 60 ./ask\nexit $?\n"));
     let mut shell = Shell::start(&jobs).await;
@@ -223,7 +223,7 @@ async fn a_job_that_ends_its_process_group_spares_a_calling_script_in_the_backgr
 }
 
 #[tokio::test]
-async fn a_script_from_the_background_reads_its_answer_after_fg_and_ends_with_ctrl_c() {
+async fn a_background_script_reads_terminal_input_after_fg_and_ends_with_ctrl_c() {
     let (_server, jobs) = jobs().await;
     jobs.write("steps", &format!("{LOCKED} ./ask\necho next step >> log\n"));
     let mut shell = Shell::start(&jobs).await;
@@ -238,7 +238,7 @@ async fn a_script_from_the_background_reads_its_answer_after_fg_and_ends_with_ct
 }
 
 #[tokio::test]
-async fn usr1_for_a_script_in_the_foreground_spares_its_programs() {
+async fn sigusr1_reaches_a_foreground_script_but_not_its_child_processes() {
     let (_server, jobs) = jobs().await;
     let job = "#!/bin/sh\ntrap 'echo progress >> log' USR1\n./work 0 &\nwait\nwait\n";
     jobs.write("job", job);

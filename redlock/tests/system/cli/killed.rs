@@ -15,7 +15,7 @@ async fn jobs() -> (RedisServer, Jobs) {
 }
 
 #[tokio::test]
-async fn a_stopped_service_keeps_its_lock_until_the_program_behind_its_script_has_finished() {
+async fn after_sigterm_redlock_run_keeps_the_lock_until_child_processes_have_finished() {
     let server = RedisServer::builder().start().await.unwrap();
     for line in ["./script 600", "sh -c 'setsid ./work 600; true'"] {
         let jobs = Jobs::new(&server.url());
@@ -63,7 +63,7 @@ async fn the_job_dies_when_its_watchdog_is_killed() {
 }
 
 #[tokio::test]
-async fn a_service_manager_may_signal_every_process() {
+async fn sigterm_to_every_process_of_a_run_lets_the_job_finish_under_the_lock() {
     let (server, jobs) = jobs().await;
     jobs.write("job", "#!/bin/sh\necho $PPID > watchdog.pid\n./work 5\n");
     let _first = jobs.detached("./locked -- ./job").spawn().unwrap();
@@ -76,7 +76,7 @@ async fn a_service_manager_may_signal_every_process() {
 }
 
 #[tokio::test]
-async fn the_program_behind_a_script_that_is_killed_finishes_under_the_lock() {
+async fn the_child_of_a_killed_job_script_finishes_under_the_lock() {
     let (server, jobs) = jobs().await;
     jobs.write("job", "#!/bin/sh\necho $$ > job.pid\n./work 3\ntrue\n");
     let first = jobs.detached("./locked -- ./job").spawn().unwrap();
@@ -101,7 +101,7 @@ async fn a_command_that_succeeds_after_usr1_leaves_its_background_processes_alon
 }
 
 #[tokio::test]
-async fn the_job_is_stopped_for_as_long_as_redlock_is() {
+async fn sigstop_and_sigcont_to_redlock_run_stop_and_continue_its_job() {
     let (_server, jobs) = jobs().await;
     let mut first = jobs.detached("./locked --ttl 2m --max-ttl 2m -- ./script 0");
     let first = first.spawn().unwrap();
@@ -116,7 +116,7 @@ async fn the_job_is_stopped_for_as_long_as_redlock_is() {
 }
 
 #[tokio::test]
-async fn a_job_goes_on_after_a_stop_that_has_used_most_of_the_lease() {
+async fn a_job_continues_after_a_sigstop_that_used_most_of_the_lease() {
     let (server, jobs) = jobs().await;
     let first = jobs.detached("./locked --grace 5s -- ./work 0").spawn();
     jobs.until("started").await;
@@ -132,7 +132,7 @@ async fn a_job_goes_on_after_a_stop_that_has_used_most_of_the_lease() {
 }
 
 #[tokio::test]
-async fn the_whole_job_dies_when_all_processes_that_name_its_script_are_killed() {
+async fn the_whole_job_dies_when_its_script_is_killed_by_name_as_with_pkill() {
     let (server, jobs) = jobs().await;
     let job = "#!/bin/sh\necho $PPID > watchdog.pid\necho $$ > nightly.pid\n./work 0\ntrue\n";
     jobs.write("nightly", job);

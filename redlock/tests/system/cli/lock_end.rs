@@ -16,7 +16,7 @@ async fn behind_a_network() -> (RedisServer, Proxy, Jobs) {
 }
 
 #[tokio::test]
-async fn a_job_that_is_cut_off_finishes_before_the_next_one_starts() {
+async fn a_job_cut_off_from_redis_finishes_before_the_next_one_starts() {
     let (server, network, jobs) = behind_a_network().await;
     let first = jobs.detached("./locked -- ./work 8").spawn().unwrap();
     jobs.until("started").await;
@@ -26,7 +26,7 @@ async fn a_job_that_is_cut_off_finishes_before_the_next_one_starts() {
 }
 
 #[tokio::test]
-async fn a_slow_job_that_is_cut_off_is_killed_before_the_next_one_starts() {
+async fn a_slow_job_cut_off_from_redis_is_killed_before_the_next_one_starts() {
     let (server, network, jobs) = behind_a_network().await;
     let mut first = jobs.detached("./locked --grace 1m -- ./work 600");
     let first = first.spawn().unwrap();
@@ -66,7 +66,7 @@ async fn after_max_hold_the_lock_is_kept_until_the_job_has_finished() {
 }
 
 #[tokio::test]
-async fn a_sudden_loss_leaves_the_job_its_whole_grace_period() {
+async fn a_job_gets_its_whole_grace_period_after_a_sudden_lock_loss() {
     let (server, _network, jobs) = behind_a_network().await;
     // The job needs longer than any lease.
     let mut first = jobs.detached("./locked --ttl 6s --grace 1m -- ./work 65");
@@ -78,7 +78,7 @@ async fn a_sudden_loss_leaves_the_job_its_whole_grace_period() {
 }
 
 #[tokio::test]
-async fn a_grace_period_that_was_asked_for_and_cannot_fit_is_warned_of() {
+async fn redlock_run_warns_if_an_explicit_grace_period_does_not_fit_the_ttl() {
     let (_server, _network, jobs) = behind_a_network().await;
     let warned = output(jobs.detached("./locked --grace 6s -- true")).await;
     assert_status(&warned, 0);

@@ -12,7 +12,7 @@ const USER: &str = "setpriv --reuid 65534 --inh-caps +setuid,+dac_override \
     --ambient-caps +setuid,+dac_override";
 
 #[tokio::test]
-async fn a_process_of_another_user_is_named_at_once_and_again_when_it_survives() {
+async fn a_job_process_of_another_user_is_reported_at_once_and_again_at_lock_loss() {
     if !rustix::process::geteuid().is_root() {
         return println!("NOT RUN: only root can start processes of two users");
     }

@@ -26,7 +26,7 @@ async fn signal(jobs: &Jobs, name: &str) {
 }
 
 #[tokio::test]
-async fn with_signal_command_the_workers_get_a_signal_once_the_command_is_gone() {
+async fn in_signal_command_mode_child_processes_are_signalled_after_the_command_exits() {
     let node = RedisServer::start().await.unwrap();
     for (name, is_lost) in [("TERM", false), ("HUP", false), ("TERM", true)] {
         let jobs = jobs(&node);
@@ -50,7 +50,7 @@ async fn with_signal_command_the_workers_get_a_signal_once_the_command_is_gone()
 }
 
 #[tokio::test]
-async fn with_signal_command_sigkill_still_reaches_the_workers() {
+async fn in_signal_command_mode_sigkill_still_reaches_child_processes() {
     let node = RedisServer::start().await.unwrap();
     let jobs = jobs(&node);
     let mut run = jobs.detached("./locked --signal command --grace 2s -- ./server ./work 1");
@@ -63,7 +63,7 @@ async fn with_signal_command_sigkill_still_reaches_the_workers() {
 }
 
 #[tokio::test]
-async fn the_job_of_a_nested_run_gets_each_signal_once() {
+async fn the_job_of_a_nested_redlock_run_gets_each_signal_once() {
     let node = RedisServer::start().await.unwrap();
     for in_background_of_terminal in [false, true] {
         let jobs = jobs(&node);

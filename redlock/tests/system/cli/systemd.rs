@@ -20,7 +20,7 @@ fn units() -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn systemd_accepts_the_units_without_a_warning() {
+async fn systemd_accepts_the_documented_unit_files_without_a_warning() {
     let folder = Notes::new();
     let mut verify = Command::new("systemd-analyze");
     verify.arg("verify");
@@ -38,7 +38,7 @@ async fn systemd_accepts_the_units_without_a_warning() {
 
 /// Each service gets new servers, and no setting that its unit does not have.
 #[tokio::test]
-async fn each_service_runs_its_job_and_lets_redlock_forward_signals() {
+async fn each_documented_systemd_service_runs_its_job_and_sets_kill_mode_mixed() {
     let mut services = units();
     services.retain(|(name, _)| name.ends_with(".service"));
     assert!(!services.is_empty());

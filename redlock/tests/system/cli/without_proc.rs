@@ -30,7 +30,7 @@ const SYSTEMS: [(&str, &str); 2] = [
 ];
 
 #[tokio::test]
-async fn a_descendant_that_outlasts_the_grace_period_is_killed() {
+async fn without_procfs_a_descendant_that_outlasts_the_grace_period_is_killed() {
     let server = RedisServer::builder().start().await.unwrap();
     for (system, job) in SYSTEMS {
         let jobs = jobs(&server);
@@ -45,7 +45,7 @@ async fn a_descendant_that_outlasts_the_grace_period_is_killed() {
 }
 
 #[tokio::test]
-async fn the_job_is_over_before_the_next_one_whether_redlock_is_ended_or_killed() {
+async fn without_procfs_a_job_ends_before_the_next_one_after_sigterm_or_sigkill() {
     let server = RedisServer::builder().start().await.unwrap();
     let check = async |(system, job): (&str, &str), signal: &str, expected: &[&str]| {
         let jobs = jobs(&server);
@@ -65,7 +65,7 @@ async fn the_job_is_over_before_the_next_one_whether_redlock_is_ended_or_killed(
 }
 
 #[tokio::test]
-async fn nohup_protects_the_job() {
+async fn without_procfs_nohup_protects_the_job_from_sighup() {
     let server = RedisServer::builder().start().await.unwrap();
     let jobs = jobs(&server);
     let mut first = jobs.detached("./without-proc nohup ./locked -- ./script 0");
@@ -79,7 +79,7 @@ async fn nohup_protects_the_job() {
 }
 
 #[tokio::test]
-async fn in_a_terminal_the_job_reads_an_answer_and_finishes_after_ctrl_c() {
+async fn without_procfs_a_job_reads_terminal_input_and_finishes_after_ctrl_c() {
     let server = RedisServer::builder().start().await.unwrap();
     for (system, _) in SYSTEMS {
         let jobs = jobs(&server);

@@ -40,7 +40,7 @@ async fn process_that_locks_once() {
 }
 
 #[tokio::test]
-async fn a_new_process_that_is_an_hour_behind_gets_a_larger_token_after_the_counter_has_gone() {
+async fn fencing_tokens_grow_after_counter_expiry_with_a_client_clock_an_hour_behind() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let mut last = token_of(&redlock, "job").await;
@@ -58,7 +58,7 @@ async fn a_new_process_that_is_an_hour_behind_gets_a_larger_token_after_the_coun
 }
 
 #[tokio::test]
-async fn a_client_that_is_a_year_ahead_leaves_other_names_at_the_time_of_day() {
+async fn a_client_clock_a_year_ahead_does_not_inflate_the_tokens_of_other_locks() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
     token_of(&redlock, "other").await;
@@ -72,7 +72,7 @@ async fn a_client_that_is_a_year_ahead_leaves_other_names_at_the_time_of_day() {
 }
 
 #[tokio::test]
-async fn preflight_says_that_a_node_whose_clock_is_behind_keeps_long_counters() {
+async fn preflight_warns_of_a_node_whose_clock_is_behind_and_keeps_counters_longer() {
     let servers = [with_clock(-60).start().await.unwrap()];
     let redlock = over(&servers).build().unwrap();
     token_of(&redlock, "job").await;

@@ -72,7 +72,7 @@ impl Case {
 }
 
 #[tokio::test]
-async fn no_settings_and_clocks_give_two_valid_leases_when_two_of_three_nodes_restart() {
+async fn restarting_two_of_three_nodes_with_skewed_clocks_never_gives_two_holders() {
     let mut rng = seeded_rng();
     let runs: Vec<_> = (0..8)
         .map(|_| tokio::spawn(Case::draw(&mut rng).run()))
@@ -84,7 +84,7 @@ async fn no_settings_and_clocks_give_two_valid_leases_when_two_of_three_nodes_re
 
 /// The client cannot tell whether the node's clock was always wrong, or was changed since the start.
 #[tokio::test]
-async fn a_clock_two_seconds_apart_does_not_keep_old_nodes_out() {
+async fn a_clock_skew_of_two_seconds_does_not_quarantine_a_long_running_node() {
     let server = with_clock(-2).start().await.unwrap();
     let servers = std::slice::from_ref(&server);
     let manager = || {

@@ -38,7 +38,7 @@ async fn a_late_heal_or_extend_leaves_no_key_behind() {
 }
 
 #[tokio::test]
-async fn what_a_hung_node_was_asked_is_released_once_it_runs_again() {
+async fn locks_sent_to_a_hung_node_are_released_when_it_resumes() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = over(&servers)
         .ttl(LONG_TTL)

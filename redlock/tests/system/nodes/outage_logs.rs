@@ -67,7 +67,7 @@ async fn each_outage_of_a_node_is_logged_once_and_so_is_its_end() {
 }
 
 #[tokio::test]
-async fn a_host_name_with_a_typo_is_logged_once() {
+async fn an_unresolvable_node_host_name_is_logged_once() {
     logs::keep();
     let servers = RedisServer::fleet(2).await.unwrap();
     let node = "redis://redis-3.invalid:6379";

@@ -19,7 +19,7 @@ int getaddrinfo(const char *name, const char *service, const void *hints, void *
 "#;
 
 #[tokio::test]
-async fn a_slow_look_up_is_named_and_the_job_runs_in_the_end() {
+async fn a_slow_dns_lookup_is_reported_on_timeout_and_a_longer_wait_runs_the_job() {
     let notes = Notes::new();
     let (source, library) = (notes.path("slow.c"), notes.path("slow.so"));
     std::fs::write(&source, LIBRARY).unwrap();

@@ -85,11 +85,11 @@ async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
 }
 
 #[tokio::test]
-async fn pottery_and_we_exclude_each_other() {
+async fn our_locks_and_python_pottery_locks_exclude_each_other() {
     exclude_each_other(POTTERY, |builder| builder.key_prefix("redlock:")).await;
 }
 
 #[tokio::test]
-async fn redlock_py_and_we_exclude_each_other() {
+async fn our_locks_and_redlock_py_locks_exclude_each_other() {
     exclude_each_other(REDLOCK_PY, |builder| builder).await;
 }

@@ -6,7 +6,7 @@ use crate::support::SECOND;
 use crate::support::cli::{assert_status, output, script};
 
 #[tokio::test]
-async fn skipping_waits_for_dead_nodes_until_the_wait_is_over() {
+async fn if_held_skip_still_waits_for_dead_nodes_and_then_exits_as_unavailable() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers[1..] {
         server.kill().await.unwrap();

@@ -52,7 +52,7 @@ async fn survives(outage: Outage, after: Duration) {
 }
 
 #[tokio::test]
-async fn a_job_survives_each_kind_of_outage_early_and_late_between_two_renewals() {
+async fn a_job_survives_each_kind_of_short_outage_at_any_time_between_renewals() {
     let outages = [Outage::Refused, Outage::Silent, Outage::SilentWhereOpen];
     let runs = outages.map(|outage| [100, 400, 2_400].map(|after| survives(outage, millis(after))));
     join_all(runs.into_iter().flatten()).await;

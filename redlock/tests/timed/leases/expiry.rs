@@ -8,7 +8,7 @@ use testkit::RedisServer;
 use crate::support::{SECOND, connected, impatient, millis, over};
 
 #[tokio::test]
-async fn hung_nodes_cannot_delay_the_notice_of_loss() {
+async fn a_guard_reports_its_loss_at_the_deadline_although_all_nodes_hang() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = impatient(&servers).await;
     let mut late = Vec::new();
@@ -41,7 +41,7 @@ async fn hung_nodes_cannot_delay_the_notice_of_loss() {
 }
 
 #[tokio::test]
-async fn a_lock_is_held_no_longer_than_allowed() {
+async fn a_lock_is_held_no_longer_than_max_hold() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock

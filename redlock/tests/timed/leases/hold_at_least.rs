@@ -7,7 +7,7 @@ use testkit::RedisServer;
 use crate::support::{SECOND, connected, lock_keys, millis, over};
 
 #[tokio::test]
-async fn a_released_lock_stays_for_the_rest_of_its_time() {
+async fn a_released_lock_stays_locked_until_hold_at_least_is_over() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (one, other) = (connected(&servers).await, connected(&servers).await);
     let asked = Instant::now();
@@ -41,7 +41,7 @@ async fn a_released_lock_stays_for_the_rest_of_its_time() {
 }
 
 #[tokio::test]
-async fn a_reader_can_keep_its_place_for_a_time() {
+async fn a_released_reader_blocks_writers_until_hold_at_least_is_over() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers).build().unwrap();
     let start = Instant::now();

@@ -9,7 +9,7 @@ use crate::support::{SECOND, count_lost, impatient, millis, over, take_many, war
 
 /// Two commands are sent in each round trip, with all requests that came meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_leases_over_a_long_way_are_renewed() {
+async fn thousands_of_leases_are_renewed_over_a_slow_network() {
     let server = RedisServer::start().await.unwrap();
     let proxy = Proxy::start(server.addr()).await;
     let builder = Redlock::builder()
@@ -30,7 +30,7 @@ async fn many_leases_over_a_long_way_are_renewed() {
 
 /// Each task has its own key, and all of them ask at the same moment.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_herd_on_free_keys_gets_through() {
+async fn thousands_of_simultaneous_requests_for_free_locks_all_succeed() {
     let servers = RedisServer::fleet(3).await.unwrap();
     // This is a new manager, so the test includes its first connections.
     let redlock = over(&servers).node_timeout(millis(50)).build().unwrap();
@@ -42,7 +42,7 @@ async fn a_herd_on_free_keys_gets_through() {
 
 /// Thousands of leases, and a node that does not answer for a while. Late renewals still count.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_leases_survive_a_stall() {
+async fn thousands_of_leases_survive_a_short_hang_of_their_node() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = impatient(&servers).await;
     let mut guards = Vec::new();

@@ -7,7 +7,7 @@ use testkit::RedisServer;
 use crate::support::{SECOND, impatient, millis};
 
 #[tokio::test]
-async fn renewal_goes_on_over_a_short_outage() {
+async fn a_lease_survives_a_short_outage_of_all_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = impatient(&servers).await;
     let guard = redlock.lock("job").ttl(2 * SECOND).await.unwrap();

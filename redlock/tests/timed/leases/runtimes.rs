@@ -28,7 +28,7 @@ fn a_manager_outlives_the_runtime_of_its_first_use() {
 }
 
 #[test]
-fn a_guard_is_renewed_when_the_runtime_of_another_ends() {
+fn a_guard_is_still_renewed_after_the_first_runtime_of_its_manager_ends() {
     let (first, second) = (Runtime::new().unwrap(), Runtime::new().unwrap());
     let servers = second.block_on(RedisServer::fleet(1)).unwrap();
     let redlock = over(&servers).build().unwrap();

@@ -50,7 +50,7 @@ async fn worker() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_task_of_four_processes_gets_its_share() {
+async fn every_task_of_four_processes_gets_a_fair_share_of_a_contended_lock() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let nodes = servers
         .iter()
@@ -123,7 +123,7 @@ async fn keep_busy(redlock: Redlock, resource: &'static str) {
 
 /// A client that releases and asks again at once does so before it knows that others wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_of_one_task_gives_way_too() {
+async fn two_clients_that_relock_in_a_tight_loop_do_not_starve_each_other() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let until = Instant::now() + 3 * SECOND;
     let mut tasks = Vec::new();

@@ -9,7 +9,7 @@ use crate::support::{SECOND, long_lived};
 
 /// The lease is handed to a waiting task just when this task is dropped.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_waiter_that_vanishes_in_that_moment_leaks_nothing() {
+async fn a_waiter_dropped_during_a_handover_does_not_leak_the_lease() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = long_lived(&servers).await;
     for turn in 0..300_u64 {

@@ -6,7 +6,7 @@ use testkit::RedisServer;
 use crate::support::{SECOND, connected, millis};
 
 #[tokio::test]
-async fn a_held_lock_is_contended_with_the_time_it_has_left() {
+async fn a_request_for_a_held_lock_fails_as_contended_with_the_remaining_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (one, other) = (connected(&servers).await, connected(&servers).await);
     let guard = one.lock("order:42").ttl(9 * SECOND).await.unwrap();

@@ -8,7 +8,7 @@ use testkit::RedisServer;
 use crate::support::{SECOND, impatient, millis, over};
 
 #[tokio::test]
-async fn three_dead_nodes_of_five_are_an_outage_with_each_cause() {
+async fn with_three_dead_nodes_of_five_try_lock_fails_fast_and_lists_each_node() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = impatient(&servers).await;
     for server in &servers[..3] {
@@ -34,7 +34,7 @@ async fn three_dead_nodes_of_five_are_an_outage_with_each_cause() {
 }
 
 #[tokio::test]
-async fn three_hung_nodes_of_five_are_an_outage_by_timeout() {
+async fn with_three_hung_nodes_of_five_try_lock_fails_fast_with_timeouts() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = impatient(&servers).await;
     for server in &servers[..3] {

@@ -23,7 +23,7 @@ async fn given_up(redlock: &Redlock, resource: &[&str]) -> Vec<NodeFailure> {
 }
 
 #[tokio::test]
-async fn a_wrong_password_ends_the_wait_at_once() {
+async fn a_wrong_password_fails_a_waiting_lock_at_once() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers {
         command(
@@ -61,7 +61,7 @@ async fn a_wrong_password_ends_the_wait_at_once() {
 }
 
 #[tokio::test]
-async fn a_user_without_permission_for_the_key_ends_the_wait_at_once() {
+async fn a_missing_acl_permission_for_the_key_fails_a_waiting_lock_at_once() {
     let server = RedisServer::start().await.unwrap();
     command(
         &server,
@@ -95,7 +95,7 @@ async fn a_user_without_permission_for_the_key_ends_the_wait_at_once() {
 }
 
 #[tokio::test]
-async fn a_sentinel_in_the_place_of_a_node_ends_the_wait_at_once() {
+async fn a_sentinel_address_given_as_a_node_fails_a_waiting_lock_at_once() {
     let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
     let settings = folder.path().join("sentinel.conf");
     std::fs::write(

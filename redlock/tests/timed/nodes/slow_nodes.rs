@@ -4,7 +4,7 @@ use crate::support::network::{DEFAULT, Network};
 use crate::support::{command, millis, warm_up};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_beyond_the_node_timeout_are_named_by_preflight_and_by_the_error() {
+async fn preflight_and_lock_errors_report_nodes_slower_than_the_node_timeout() {
     let network = Network::start((millis(100), DEFAULT)).await;
     let redlock = network.manager();
     let reason = "no response within the node_timeout of 50ms";

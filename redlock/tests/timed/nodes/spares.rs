@@ -5,7 +5,7 @@ use testkit::RedisServer;
 use crate::support::{command, commands_run, millis, over, renewed};
 
 #[tokio::test]
-async fn a_server_that_pauses_writes_gets_two_spares_at_a_time_and_few_in_all() {
+async fn a_node_that_pauses_writes_gets_at_most_two_spare_connections_at_a_time() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers).build().unwrap();
     let guard = redlock.lock("job").await.unwrap();

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn units_beyond_the_stock_are_oversold() {
+    fn the_demo_counts_units_sold_beyond_the_stock_as_oversold() {
         let mut tally = Tally::default();
         tally.count_order(2, None);
         let figures = Figures::new("", "A", 3, &tally);
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_orders_of_the_same_bot_add_up() {
+    fn the_demo_sums_only_orders_of_the_same_bot_as_one_customer() {
         let mut tally = Tally::default();
         for bot in [None, None, Some(1), Some(2)] {
             tally.count_order(2, bot);

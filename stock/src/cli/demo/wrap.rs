@@ -23,7 +23,7 @@ mod tests {
     use super::wrap;
 
     #[test]
-    fn lines_are_filled_and_no_word_is_broken() {
+    fn text_wrapping_fills_lines_without_breaking_words() {
         assert_eq!(wrap("one two three", 13), ["one two three"]);
         assert_eq!(wrap("one two three", 12), ["one two", "three"]);
         assert_eq!(wrap("größe zwei", 10), ["größe zwei"]);

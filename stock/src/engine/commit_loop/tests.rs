@@ -50,7 +50,7 @@ fn selection(jobs: Vec<Queued>, lock_wait: LockWait) -> Selection {
 }
 
 #[tokio::test]
-async fn a_late_request_that_met_locked_rows_is_rejected_before_the_next_transaction() {
+async fn a_request_past_its_deadline_is_rejected_at_once_if_its_rows_are_locked() {
     let (mut commit_loop, _folder) = commit_loop().await;
     let (late, mut response) = basket(Duration::ZERO);
     let outcome = Outcome::RowsLocked(vec![(key(1), 0)]);
@@ -68,7 +68,7 @@ async fn a_late_request_that_met_locked_rows_is_rejected_before_the_next_transac
 }
 
 #[tokio::test]
-async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late() {
+async fn a_retry_waits_longer_for_row_locks_only_if_its_batch_has_no_overdue_request() {
     for (wait, expected) in [
         (MINUTE, LockWait::Medium),
         (Duration::ZERO, LockWait::Short),
@@ -84,7 +84,7 @@ async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late()
 }
 
 #[tokio::test]
-async fn a_successful_wait_clears_the_locked_row_after_any_transaction() {
+async fn a_row_is_no_longer_marked_stuck_once_a_wait_for_its_lock_succeeds() {
     for lock_wait in [LockWait::None, LockWait::Short, LockWait::Medium] {
         let (mut commit_loop, _folder) = commit_loop().await;
         commit_loop.stuck_rows.add([(key(1), 0)].into());

@@ -106,7 +106,7 @@ mod tests {
     use crate::domain::operation::Id;
 
     #[test]
-    fn the_request_id_of_a_booking_never_changes_and_is_valid() {
+    fn the_request_id_of_an_imported_delivery_is_stable_and_valid() {
         let delivery = Reference::new("note-4711").unwrap();
         let id = request_id(&delivery, StockKey::new(255, 99).unwrap());
         assert_eq!(

@@ -267,7 +267,7 @@ mod tests {
     use crate::files::read::source::Source;
 
     #[test]
-    fn the_rows_of_a_sku_have_one_sum_if_another_import_creates_it_between_them() {
+    fn an_import_sums_the_rows_of_a_sku_that_another_import_creates_meanwhile() {
         let source = Source::copy_of("sku,qty\nMUG,5\nMUG,7\n".as_bytes(), None).unwrap();
         let mut options = Options::default();
         options.add = Reference::new("7").ok();

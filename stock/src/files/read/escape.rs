@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_skus_that_need_it_are_marked() {
+    fn csv_export_escapes_only_skus_that_need_it_and_import_reads_them_back() {
         for (sku, cell) in [
             ("TEE-M", "TEE-M"),
             ("007", "007"),
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn the_marks_of_other_programs_are_removed() {
+    fn csv_import_strips_spreadsheet_text_escapes_from_skus() {
         assert_eq!(sku_of("'007"), Ok("007"));
         assert_eq!(sku_of("=\"007\""), Ok("007"));
     }

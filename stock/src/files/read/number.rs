@@ -229,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_with_one_meaning_are_read() {
+    fn csv_import_parses_unambiguous_whole_numbers_in_regional_formats() {
         let cases: [(u64, &[&str]); 5] = [
             (0, &["0", "0.000", "0,0", "-0", "-0.00", "0E-10"]),
             (
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn other_cells_get_their_cause() {
+    fn csv_import_rejects_invalid_or_ambiguous_numbers_with_the_cause() {
         let cases: [(NumberError, &[&str]); 7] = [
             (
                 NumberError::Ambiguous,

@@ -165,7 +165,7 @@ fn encodings(text: &str) -> [Vec<u8>; 6] {
 }
 
 #[test]
-fn every_form_of_every_fixture_gives_the_rows_of_the_clean_file() {
+fn csv_import_reads_the_same_rows_in_any_encoding_delimiter_and_quoting() {
     for (name, fixture) in FIXTURES {
         let clean = without_lines(read(fixture));
         assert!(clean.as_ref().unwrap().len() >= 3, "{name}");
@@ -184,7 +184,7 @@ fn every_form_of_every_fixture_gives_the_rows_of_the_clean_file() {
 }
 
 #[test]
-fn every_fixture_names_the_line_and_the_cause_of_a_doubtful_cell() {
+fn csv_import_errors_name_the_line_and_the_cause_of_an_invalid_cell() {
     for (_, fixture) in FIXTURES {
         let line = format!("line {}", read(fixture).unwrap()[0].line);
         for (spelling, cause) in [
@@ -217,7 +217,7 @@ fn every_fixture_names_the_line_and_the_cause_of_a_doubtful_cell() {
 }
 
 #[test]
-fn lines_are_counted_as_an_editor_counts_them() {
+fn csv_line_numbers_count_blank_lines_and_line_breaks_inside_cells() {
     let text = "Title\n\nsku,note,stock\n\nA,\"two\nlines\",1\n,,\n\nB,,2\nC,,3";
     for end in ["\n", "\r\n", "\r"] {
         for bytes in encodings(&text.replace('\n', end)) {
@@ -234,7 +234,7 @@ fn lines_are_counted_as_an_editor_counts_them() {
 }
 
 #[test]
-fn damaged_rows_are_never_misread() {
+fn malformed_csv_rows_are_rejected_with_their_line_and_cause() {
     for (rows, start, cause) in [
         ("\"B,2,\nC,3,\n", "line 3", "never closed"),
         ("\"B,2,\n\"C\",3,\n", "line 3", "never closed"),
@@ -281,7 +281,7 @@ fn damaged_rows_are_never_misread() {
 }
 
 #[test]
-fn files_without_a_table_say_what_they_are() {
+fn workbooks_empty_files_and_unusable_csv_headers_are_rejected_with_the_cause() {
     assert_says(
         read(b"PK\x03\x04\x14\0"),
         "this is a workbook",
@@ -307,7 +307,7 @@ fn files_without_a_table_say_what_they_are() {
 }
 
 #[test]
-fn named_columns_replace_the_known_ones() {
+fn explicit_column_mappings_override_the_detected_csv_columns() {
     let text = "Nr.;SKU;Location;Stock;Bestand\n7;A;shelf 3;1;2\n".as_bytes();
     let named = ["sku=nr", "quantity=BESTAND", "warehouse="];
     assert_eq!(read_as(text, None, &named), read("sku,stock\n7,2\n"));
@@ -321,7 +321,7 @@ fn named_columns_replace_the_known_ones() {
 }
 
 #[test]
-fn an_export_may_lose_the_delimiter_before_an_empty_count() {
+fn csv_import_accepts_a_row_that_omits_its_empty_trailing_count_cell() {
     let whole = read("sku,stock,counted\nA,4,\nB,5,6\n").unwrap();
     assert_eq!(read("sku,stock,counted\nA,4\nB,5,6\n").unwrap(), whole);
 }

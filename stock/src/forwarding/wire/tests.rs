@@ -20,7 +20,7 @@ const KEYS: [Key; 3] = [[1, 0], [1, 2], [3, 0]];
 const COUNTED: Key = [4, 0];
 
 #[test]
-fn each_request_is_forwarded_as_its_pinned_text() {
+fn forwarded_requests_round_trip_in_the_pinned_wire_format() {
     let mut lines = Vec::new();
     for request in requests() {
         let job = WireJob {
@@ -37,7 +37,7 @@ fn each_request_is_forwarded_as_its_pinned_text() {
 }
 
 #[test]
-fn each_verdict_is_returned_as_its_pinned_text() {
+fn replies_to_forwarded_requests_round_trip_in_the_pinned_wire_format() {
     let request = &requests()[0];
     let text_of = |verdict: Verdict| serde_json::to_string(&Reply::from(verdict)).unwrap();
     let lines = Vec::from_iter(verdicts().into_iter().map(text_of));
@@ -55,7 +55,7 @@ fn each_verdict_is_returned_as_its_pinned_text() {
 }
 
 #[test]
-fn each_request_is_stored_as_its_pinned_text_and_its_retry_is_recognized() {
+fn requests_are_stored_in_the_pinned_format_and_their_retries_are_recognized() {
     let mut work = UnitOfWork::default();
     for key in KEYS.into_iter().chain([COUNTED]) {
         work.put_row(row(key), None);

@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_order_is_read_as_it_was_written() {
+    fn an_order_round_trips_through_a_redis_stream_entry() {
         let (first, second) = (StockKey::new(7, 0).unwrap(), StockKey::new(8, 1).unwrap());
         let lock = |key, units| Change::new(key, Operation::Lock, Quantity::new(units).unwrap());
         let timed = lock(first, 2)
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn places_are_ordered_by_number_and_not_by_text() {
+    fn redis_stream_ids_are_ordered_numerically_not_as_text() {
         assert!(Place::parse("9-10").unwrap() > Place::parse("9-9").unwrap());
         assert!(Place::parse("10-0").unwrap() > Place::parse("9-10").unwrap());
     }

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn parameters_are_known_and_there_once() {
+    fn unknown_duplicate_and_invalid_query_parameters_are_rejected() {
         let error = parameters("b=1").unwrap_err();
         assert!(
             error.contains("`b`") && error.contains("`cursor`"),

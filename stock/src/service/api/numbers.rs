@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_numbers_are_taken_however_they_are_written() {
+    fn json_numbers_and_digit_strings_are_accepted_only_if_whole_and_in_range() {
         for (text, expected) in [
             ("0", 0),
             ("3.0", 3),
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn large_ids_are_exact_or_rejected() {
+    fn large_ids_in_json_are_parsed_exactly_or_rejected() {
         for text in ["9223372036854775807", "\"9223372036854775807\""] {
             assert_eq!(number(text).id("it").ok(), Some(Id::MAX));
         }

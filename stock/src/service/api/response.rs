@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_valid_rfc_3339() {
+    fn response_timestamps_are_rfc_3339_with_microseconds() {
         let later = SystemTime::UNIX_EPOCH + std::time::Duration::from_micros(1_000_001);
         assert_eq!(moment(later), "1970-01-01T00:00:01.000001Z");
     }

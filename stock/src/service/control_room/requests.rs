@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_bounded_and_the_busiest_come_first() {
+    fn the_control_room_tracks_a_bounded_number_of_records_busiest_first() {
         let requests = Requests::new();
         (0..5_000).for_each(|variant| requests.count_use(&record(variant, 1)));
         [3, 2]

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn only_our_own_names_are_served() {
+    fn requests_with_an_unknown_host_header_are_rejected_with_421() {
         let mut settings = Settings::from_variables(&[]).unwrap();
         for host in [
             "localhost",
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_of_other_sites_are_not_served() {
+    fn requests_from_an_unlisted_foreign_origin_are_rejected_with_403() {
         let settings =
             Settings::from_variables(&[("STOCK_ORIGINS", "https://Shop.example, http://a:1")])
                 .unwrap();
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn the_token_is_needed_for_everything_but_the_open_paths() {
+    fn the_api_token_is_required_except_for_health_checks_pages_and_docs() {
         let settings = Settings::from_variables(&[("STOCK_API_TOKEN", "abc")]).unwrap();
         let with =
             |path, value: &str| status(&settings, path, &[("host", "a"), ("authorization", value)]);

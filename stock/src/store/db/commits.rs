@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_trial_is_needed_a_minute_after_the_latest_trial_or_real_commit() {
+    async fn a_trial_commit_is_due_a_minute_after_the_latest_trial_or_real_commit() {
         let commits = Commits::default();
         assert!(commits.needs_trial());
         commits.note_finished_trial();
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_transaction_needs_trials_until_a_commit_finishes() {
+    async fn after_a_slow_transaction_trial_commits_are_due_until_a_commit_finishes() {
         let commits = Commits::default();
         commits.note(entry(1));
         assert!(commits.until_slow().now_or_never().is_none());
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_latest_commits_are_remembered() {
+    fn the_commit_tracker_keeps_only_the_latest_commits() {
         let commits = Commits::default();
         (1..=100).for_each(|version| commits.note(entry(version)));
         let versions = commits.take_recent().into_iter().map(|it| it.version);

@@ -58,7 +58,7 @@ mod tests {
     use crate::store::db::statement::Sql;
 
     #[test]
-    fn tuples_have_no_text_that_could_be_taken_for_anything_else() {
+    fn strings_in_inlined_sql_tuples_are_hex_encoded() {
         const SQL: Sql = Sql::same("VALUES ?");
         let row = vec![1.into(), "'\\a".into(), None::<&str>.into()];
         let statement = Statement::new(&SQL, [Value::Tuples(vec![row.clone(), row])]);
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn values_stand_where_question_marks_stood() {
+    fn sql_placeholders_are_replaced_by_their_values_as_literals() {
         const SQL: Sql = Sql::same("a = ?, b = ? WHERE c = ? AND d IS NOT NULL");
         let statement = Statement::new(&SQL, [7.into(), None::<u64>.into(), "'?".into()]);
         assert_eq!(

@@ -91,7 +91,7 @@ mod tests {
 
     /// A file that is missing here would never run. Another checksum would stop every instance on an existing database.
     #[tokio::test]
-    async fn every_file_is_a_part_of_the_program() {
+    async fn the_embedded_migrations_match_the_migration_files() {
         for (folder, built_in) in [("mysql", &*MYSQL), ("sqlite", &*SQLITE)] {
             let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
                 .join("migrations")

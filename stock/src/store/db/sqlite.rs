@@ -88,7 +88,7 @@ mod tests {
 
     /// Durability depends on these settings. They must hold for every connection that writes, also for later ones.
     #[tokio::test]
-    async fn commits_are_on_the_disk_when_they_are_acknowledged() {
+    async fn every_sqlite_write_connection_uses_wal_and_full_sync() {
         let folder = tempfile::TempDir::new().unwrap();
         let url = SqliteUrl::new(folder.path().join("stock.db"));
         let [writer, _] = open(&url).await.unwrap();

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_become_one_json_array() {
+    fn rows_are_bound_to_a_statement_as_one_json_array() {
         const SQL: Sql = Sql::same("?");
         let row = (7, Hex(r#"a"\ü"#), None::<u64>);
         let statement = Statement::new(&SQL, []).rows([&row, &row]);

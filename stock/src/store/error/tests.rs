@@ -16,7 +16,7 @@ fn sqlite(code: u32, message: &str) -> Code {
 
 /// Each of these responses means "try again" or "not now", so the client gets a 503 with `Retry-After`.
 #[test]
-fn responses_that_mean_try_again_are_no_errors_of_the_service() {
+fn transient_mysql_errors_map_to_retryable_error_codes() {
     for (number, message, code) in [
         (
             1969,
@@ -125,7 +125,7 @@ fn responses_that_mean_try_again_are_no_errors_of_the_service() {
 
 /// Each of these errors would occur again.
 #[test]
-fn responses_that_mean_never_are_told_apart() {
+fn permanent_and_duplicate_key_mysql_errors_map_to_their_error_codes() {
     for (number, message, code) in [
         (
             1290,
@@ -191,7 +191,7 @@ fn responses_that_mean_never_are_told_apart() {
 }
 
 #[test]
-fn responses_of_sqlite_are_sorted() {
+fn sqlite_errors_map_to_their_store_error_codes() {
     // Include two extended codes: 517 is SQLITE_BUSY_SNAPSHOT, and 778 is SQLITE_IOERR_WRITE.
     for (code, message, expected) in [
         (517, "", "store_conflict"),

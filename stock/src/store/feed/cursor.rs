@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn cursors_behave_like_sets() {
+    fn feed_cursors_behave_like_sets_of_log_entry_ids() {
         for a in 0..64 {
             let set = of_bits(a);
             assert_eq!(ChangeCursor::parse(&set.to_string()).unwrap(), set);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_is_the_newest_number_and_the_gaps() {
+    fn a_feed_cursor_is_formatted_as_the_newest_id_and_the_gaps() {
         assert_eq!(ChangeCursor::of(&[]).to_string(), "0");
         assert_eq!(ChangeCursor::of(&[3, 4, 6]).to_string(), "6,1-2,5-5");
     }

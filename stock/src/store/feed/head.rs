@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_head_with_too_many_gaps_ends_earlier_and_loses_nothing() {
+    fn the_feed_head_stops_advancing_at_the_gap_limit_and_loses_no_entry() {
         let every_other = |numbers: std::ops::Range<u64>| {
             ChangeCursor::of(&numbers.step_by(2).collect::<Vec<_>>())
         };

@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_statements_that_write_the_log_count() {
+    fn the_feed_counts_only_inserts_into_the_log_table_as_log_writers() {
         for writer in [
             "INSERT INTO product_stock_logs (stock_id) VALUES (1)",
             "insert ignore `Shop`.`product_stock_logs`(id) select 1",

@@ -198,12 +198,12 @@ mod system {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_a_promoted_asynchronous_replica_of_mariadb_is_used() {
+    async fn a_writable_async_mariadb_replica_gets_writes_only_once_promoted() {
         only_a_promoted_replica_is_used(Product::MariaDb, Replication::Asynchronous).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_a_promoted_semi_synchronous_replica_of_mariadb_is_used() {
+    async fn a_writable_semi_sync_mariadb_replica_gets_writes_only_once_promoted() {
         only_a_promoted_replica_is_used(Product::MariaDb, Replication::SemiSynchronous).await;
     }
 }
@@ -212,12 +212,12 @@ mod containers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_a_promoted_asynchronous_replica_of_mysql_is_used() {
+    async fn a_writable_async_mysql_replica_gets_writes_only_once_promoted() {
         only_a_promoted_replica_is_used(Product::MySql, Replication::Asynchronous).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_a_promoted_semi_synchronous_replica_of_mysql_is_used() {
+    async fn a_writable_semi_sync_mysql_replica_gets_writes_only_once_promoted() {
         only_a_promoted_replica_is_used(Product::MySql, Replication::SemiSynchronous).await;
     }
 }

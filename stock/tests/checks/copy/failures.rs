@@ -21,7 +21,7 @@ async fn assert_cannot_be_served(shop: &Shop, target: &SqlDatabase) {
 }
 
 #[apply(into_every_server)]
-async fn a_copy_that_was_cut_off_cannot_be_served_and_can_be_run_again(target: SqlDatabase) {
+async fn an_interrupted_database_copy_cannot_be_served_and_can_be_run_again(target: SqlDatabase) {
     let shop = Shop::closed().await;
     for moment in ["product_stocks:", "comparing"] {
         shop.copy_until(&target, moment).await.kill();
@@ -33,7 +33,7 @@ async fn a_copy_that_was_cut_off_cannot_be_served_and_can_be_run_again(target: S
 }
 
 #[apply(into_every_server)]
-async fn a_copy_fails_if_the_source_changes(target: SqlDatabase) {
+async fn a_database_copy_fails_if_the_source_changes_meanwhile(target: SqlDatabase) {
     let shop = Shop::closed().await;
     for (order, moment) in [("early", "product_stock_logs:"), ("late", "comparing")] {
         let copy = shop.copy_until(&target, moment).await;
@@ -50,7 +50,7 @@ async fn a_copy_fails_if_the_source_changes(target: SqlDatabase) {
 }
 
 #[apply(into_every_server)]
-async fn a_copy_fails_if_one_value_of_the_target_differs(target: SqlDatabase) {
+async fn a_database_copy_fails_verification_if_one_target_value_differs(target: SqlDatabase) {
     let shop = Shop::closed().await;
     let copy = shop.copy_until(&target, "comparing").await;
     let change = "UPDATE stock_skus SET sku = 'Tee-m' WHERE sku = 'tee-m'";
@@ -61,7 +61,9 @@ async fn a_copy_fails_if_one_value_of_the_target_differs(target: SqlDatabase) {
 }
 
 #[apply(into_every_server)]
-async fn a_target_with_records_is_refused_and_one_without_is_not(target: SqlDatabase) {
+async fn a_database_copy_rejects_a_target_with_records_but_accepts_empty_tables(
+    target: SqlDatabase,
+) {
     let shop = Shop::closed().await;
     let empty = shop.serve(&target).await;
     empty.client.get("/v1/changes").await.ok();
@@ -77,7 +79,9 @@ async fn a_target_with_records_is_refused_and_one_without_is_not(target: SqlData
 }
 
 #[apply(into_every_server)]
-async fn a_copy_that_was_taken_over_writes_nothing_more(target: SqlDatabase) {
+async fn a_database_copy_stops_writing_when_another_copy_takes_over_its_target(
+    target: SqlDatabase,
+) {
     let shop = Shop::closed().await;
     shop.copy_until(&target, "comparing").await.kill();
     let slow = shop.copy_until(&target, "deleting the rows").await;
@@ -93,7 +97,7 @@ mod servers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_file_that_an_idle_instance_serves_is_refused_and_its_backup_is_not() {
+    async fn a_database_copy_rejects_a_sqlite_file_in_use_but_accepts_its_backup() {
         let target = SqlDatabase::shared().await.unwrap();
         let (shop, idle) = Shop::open().await;
         assert_fails(&shop.try_copy(&target).await, "the source is in use");
@@ -107,7 +111,7 @@ mod servers {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_copy_fails_if_a_program_opens_the_source_meanwhile() {
+    async fn a_database_copy_fails_if_a_program_opens_the_source_meanwhile() {
         let target = SqlDatabase::shared().await.unwrap();
         let shop = Shop::closed().await;
         let copy = shop.copy_until(&target, "comparing").await;
@@ -119,7 +123,7 @@ mod servers {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_source_that_cannot_be_copied_is_named_and_the_target_stays_empty() {
+    async fn a_database_copy_reports_an_unusable_source_and_leaves_the_target_empty() {
         let target = SqlDatabase::shared().await.unwrap();
         let shop = Shop::closed().await;
         for (change, words) in [
@@ -142,7 +146,7 @@ mod servers {
     }
 
     #[tokio::test]
-    async fn a_copy_goes_only_from_a_file_to_a_server() {
+    async fn a_database_copy_requires_a_sqlite_source_and_a_server_target() {
         let folder = tempfile::TempDir::new().unwrap();
         for (from, words) in [
             ("sqlite:old.db", "DATABASE_URL: `sqlite:stock.db`"),

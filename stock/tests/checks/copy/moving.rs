@@ -62,7 +62,9 @@ async fn add_catalogue(client: &Client) {
 }
 
 #[apply(into_every_server)]
-async fn a_shop_with_open_orders_moves_and_goes_on(target: SqlDatabase) {
+async fn open_orders_retries_and_feed_cursors_still_work_after_a_database_copy(
+    target: SqlDatabase,
+) {
     let (shop, old) = Shop::open().await;
     add_catalogue(&old.client).await;
     let placed = place(&old.client, "open").await;
@@ -102,7 +104,9 @@ async fn a_shop_with_open_orders_moves_and_goes_on(target: SqlDatabase) {
 }
 
 #[apply(into_every_server)]
-async fn long_texts_exact_times_and_keys_of_two_columns_arrive(target: SqlDatabase) {
+async fn a_database_copy_transfers_long_texts_exact_timestamps_and_composite_keys(
+    target: SqlDatabase,
+) {
     let shop = Shop::closed().await;
     let rows = "
         WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < 2099)
@@ -147,7 +151,7 @@ async fn assert_every_table_is_copied(shop: &Shop, target: &SqlDatabase) {
 }
 
 #[apply(into_every_server)]
-async fn only_a_consumer_that_has_read_everything_goes_on_after_an_emptied_log(
+async fn after_copying_a_fully_pruned_log_only_caught_up_feed_consumers_continue(
     target: SqlDatabase,
 ) {
     let shop = Shop::closed().await;
@@ -164,7 +168,7 @@ async fn only_a_consumer_that_has_read_everything_goes_on_after_an_emptied_log(
 }
 
 #[apply(into_every_server)]
-async fn a_consumer_gets_410_for_a_missing_entry_and_goes_on_behind_it(target: SqlDatabase) {
+async fn after_copying_a_log_with_gaps_only_feed_cursors_before_a_gap_get_410(target: SqlDatabase) {
     let shop = Shop::closed().await;
     shop.by_hand("DELETE FROM product_stock_logs WHERE id IN (1, 5)")
         .await;

@@ -34,7 +34,9 @@ async fn locked(client: &Client, order: &str) -> Vec<(u64, u64)> {
 }
 
 #[apply(on_every_database)]
-async fn simultaneous_carts_without_a_common_article_leave_exactly_one(backend: &Backend) {
+async fn concurrent_cart_replacements_with_different_articles_leave_exactly_one_cart(
+    backend: &Backend,
+) {
     let services = two_instances(backend).await;
     let clients = services.each_ref().map(|it| Client::new(it.url()));
     for variant in 1..=4 {
@@ -72,7 +74,9 @@ async fn simultaneous_carts_without_a_common_article_leave_exactly_one(backend: 
 }
 
 #[apply(on_every_database)]
-async fn a_rejection_tells_a_second_payment_from_one_for_a_cancelled_order(backend: &Backend) {
+async fn a_rejected_payment_reports_whether_the_order_was_paid_expired_or_cancelled(
+    backend: &Backend,
+) {
     let [service, _] = two_instances(backend).await;
     let client = Client::new(service.url());
     client.make(1, 3).await;
@@ -121,7 +125,7 @@ async fn a_rejection_tells_a_second_payment_from_one_for_a_cancelled_order(backe
 }
 
 #[apply(on_every_database)]
-async fn bad_carts_name_their_line_and_change_nothing(backend: &Backend) {
+async fn bad_carts_are_rejected_with_their_line_and_change_nothing(backend: &Backend) {
     let [service, _] = two_instances(backend).await;
     let client = Client::new(service.url());
     client.make(1, 10).await;
@@ -177,7 +181,7 @@ async fn bad_carts_name_their_line_and_change_nothing(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn the_library_has_carts_cancellations_and_expired_lines(backend: &Backend) {
+async fn the_library_replaces_carts_cancels_orders_and_reports_expired_lines(backend: &Backend) {
     let inventory = open(backend).await;
     let records = ["A", "B"].map(|sku| NewRecord::new(sku, 2).product(7));
     let a = inventory.create_all(records).await.unwrap()[0].record.key;
@@ -232,7 +236,9 @@ async fn the_library_has_carts_cancellations_and_expired_lines(backend: &Backend
 }
 
 #[apply(on_every_database)]
-async fn a_late_line_pays_its_holds_in_two_warehouses(backend: &Backend) {
+async fn a_late_payment_of_one_line_reserves_its_expired_holds_in_two_warehouses(
+    backend: &Backend,
+) {
     let inventory = open(backend).await;
     let record = |warehouse: u64| RecordName::sku("A").warehouse(warehouse);
     inventory
@@ -262,7 +268,9 @@ async fn a_late_line_pays_its_holds_in_two_warehouses(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn an_order_that_was_paid_late_in_another_warehouse_gets_no_customer(backend: &Backend) {
+async fn adding_a_customer_to_an_order_paid_late_in_another_warehouse_is_rejected(
+    backend: &Backend,
+) {
     let inventory = open(backend).await;
     let record = |warehouse: u64| RecordName::sku("A").warehouse(warehouse);
     let records = [0, 1].map(|it| (record(it), 5));
@@ -281,7 +289,7 @@ async fn an_order_that_was_paid_late_in_another_warehouse_gets_no_customer(backe
 }
 
 #[apply(on_every_database)]
-async fn a_large_order_gives_up_its_expired_units_too(backend: &Backend) {
+async fn cancelling_a_large_order_also_blocks_late_payment_of_its_expired_units(backend: &Backend) {
     let inventory = open(backend).await;
     let lines = Vec::from_iter((0..300).map(|number| (format!("SKU-{number}"), 1)));
     inventory.create_all(lines.clone()).await.unwrap();

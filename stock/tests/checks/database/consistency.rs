@@ -92,7 +92,7 @@ fn tomorrow() -> SystemTime {
 }
 
 #[apply(on_every_database)]
-async fn each_kind_of_damage_is_named_with_its_sku(backend: &Backend) {
+async fn stock_check_reports_each_kind_of_inconsistency_with_its_sku(backend: &Backend) {
     shop(backend, 12).await;
     let said = check(backend, 0).await;
     let summary = "is consistent; records: 12, log entries: 48, open holds: 24\n";
@@ -113,7 +113,7 @@ async fn each_kind_of_damage_is_named_with_its_sku(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_variant_with_two_products_is_only_a_warning(backend: &Backend) {
+async fn stock_check_only_warns_about_a_variant_with_two_products(backend: &Backend) {
     shop(backend, 2).await;
     let elsewhere =
         "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock)
@@ -125,7 +125,7 @@ async fn a_variant_with_two_products_is_only_a_warning(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn pruning_explains_its_own_gaps_only(backend: &Backend) {
+async fn stock_check_accepts_pruned_log_entries_but_reports_other_missing_ones(backend: &Backend) {
     shop(backend, 2).await;
     let one_request = PageSize::clamped(1);
     while backend
@@ -148,7 +148,7 @@ async fn pruning_explains_its_own_gaps_only(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_missing_table_fails_the_check(backend: &Backend) {
+async fn stock_check_fails_if_a_table_is_missing(backend: &Backend) {
     for (table, words) in [
         ("stock_skus", "a table is missing"),
         ("_sqlx_migrations", "no tables of stock"),
@@ -160,7 +160,7 @@ async fn a_missing_table_fails_the_check(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_sale_beside_the_check_causes_no_finding_and_gets_no_error(backend: &Backend) {
+async fn stock_check_during_a_sale_finds_no_inconsistency_and_fails_no_order(backend: &Backend) {
     let service = Service::start(&[("DATABASE_URL", &backend.url)]).await;
     let client = Client::new(service.url());
     // So many records take a check long enough for orders to commit meanwhile.
@@ -195,7 +195,7 @@ mod standalone {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn levels_that_have_bypassed_the_constraints_are_named() {
+    async fn stock_check_reports_impossible_levels_that_bypassed_the_sql_constraints() {
         let backend = Backend::sqlite().await;
         shop(&backend, 2).await;
         backend.store.prune(tomorrow()).await.unwrap();

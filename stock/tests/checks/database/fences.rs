@@ -35,7 +35,7 @@ fn assert_growing(tokens: &[Option<i64>]) {
 /// A holder gets its lease, and is then delayed before it reaches the row. The nodes lose the lease, and another client
 /// gets a new one and writes. Only then the first holder reaches the row.
 #[apply(on_every_database)]
-async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(backend: &Backend) {
+async fn a_delayed_lease_holder_writes_nothing_under_its_stale_lease(backend: &Backend) {
     let nodes = sim_nodes();
     let (repository, others) = (backend.redlocked(&locks_on(&nodes)), locks_on(&nodes));
     let key = records::make(repository.as_ref(), 10).await;
@@ -87,7 +87,7 @@ async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(backend: &B
 }
 
 #[apply(on_every_database)]
-async fn a_token_from_years_ahead_is_passed_by(backend: &Backend) {
+async fn new_fencing_tokens_exceed_a_stored_token_from_years_ahead(backend: &Backend) {
     let nodes = sim_nodes();
     let repository = backend.redlocked(&locks_on(&nodes));
     let key = records::make(repository.as_ref(), 10).await;
@@ -123,7 +123,7 @@ async fn a_token_from_years_ahead_is_passed_by(backend: &Backend) {
 
 /// Two separate lock clients, as in two processes.
 #[apply(on_every_database)]
-async fn tokens_grow_with_the_version(backend: &Backend) {
+async fn fencing_tokens_of_two_lock_clients_never_decrease_in_a_records_log(backend: &Backend) {
     let nodes = sim_nodes();
     let both = [
         backend.redlocked(&locks_on(&nodes)),
@@ -161,7 +161,7 @@ async fn tokens_grow_with_the_version(backend: &Backend) {
 
 /// Row locks need no lease. The row keeps its token for writers with leases.
 #[apply(on_every_database)]
-async fn row_locks_leave_the_token_as_it_is(backend: &Backend) {
+async fn a_write_under_a_row_lock_leaves_the_fencing_token_unchanged(backend: &Backend) {
     let repository = backend.row_lock();
     let key = records::make(repository.as_ref(), 10).await;
     backend.set_fence(key, 7).await;
@@ -176,7 +176,7 @@ async fn row_locks_leave_the_token_as_it_is(backend: &Backend) {
 
 /// The log shows a change under an old lease, even with other entries in between.
 #[apply(on_every_database)]
-async fn the_audit_notices_a_token_out_of_order(backend: &Backend) {
+async fn the_audit_detects_a_fencing_token_out_of_order(backend: &Backend) {
     let (fenced, plain) = (backend.redlocked(&sim_locks()), backend.row_lock());
     let key = records::make(plain.as_ref(), 10).await;
     for repository in [&fenced, &plain, &fenced] {

@@ -16,14 +16,14 @@ use crate::support::inventory::open;
 use crate::support::records::{explained, lock, quantity};
 
 #[apply(on_every_database)]
-async fn row_locks_keep_large_ids_and_name_refused_lines(backend: &Backend) {
+async fn with_row_locks_large_ids_stay_exact_and_errors_name_the_rejected_line(backend: &Backend) {
     let inventory = open(backend).await;
     the_largest_ids_stay_exact(&inventory).await;
     a_refusal_names_its_line(&inventory).await;
 }
 
 #[apply(on_every_database)]
-async fn leases_keep_large_ids_and_name_refused_lines(backend: &Backend) {
+async fn with_leases_large_ids_stay_exact_and_errors_name_the_rejected_line(backend: &Backend) {
     let builder = Inventory::builder(&backend.url).locks(sim_locks());
     let inventory = builder.open().await.unwrap();
     the_largest_ids_stay_exact(&inventory).await;
@@ -78,7 +78,7 @@ async fn skus_are_compared_byte_by_byte(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_thousand_records_are_created_once(backend: &Backend) {
+async fn bulk_creation_of_up_to_a_thousand_records_is_idempotent(backend: &Backend) {
     let inventory = open(backend).await;
     let records = |count: u64| (0..count).map(|number| (format!("SKU-{number}"), number));
     let first = inventory.create_all(records(1_000)).await.unwrap();
@@ -106,7 +106,7 @@ async fn a_thousand_records_are_created_once(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn one_refused_line_creates_nothing(backend: &Backend) {
+async fn bulk_creation_with_one_rejected_line_creates_no_record(backend: &Backend) {
     let inventory = open(backend).await;
     let known = NewRecord::new("KNOWN", 5).variant(1).product(7);
     inventory.create_all([known.clone()]).await.unwrap();
@@ -141,7 +141,7 @@ async fn one_refused_line_creates_nothing(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_variant_gets_its_sku_later(backend: &Backend) {
+async fn an_existing_variant_without_a_sku_can_be_given_one_later(backend: &Backend) {
     let (inventory, other) = (open(backend).await, open(backend).await);
     let plain = NewRecord::new(RecordName::variant(1), 5).product(7);
     let record = inventory.create_all([plain]).await.unwrap()[0].record;
@@ -167,7 +167,7 @@ async fn a_variant_gets_its_sku_later(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn concurrent_creators_agree_on_each_variant(backend: &Backend) {
+async fn concurrent_creations_of_the_same_sku_create_only_one_variant(backend: &Backend) {
     let inventories = [open(backend).await, open(backend).await];
     let create = async |creator: usize| {
         let mut skus: Vec<_> = (creator..creator + 20)
@@ -189,7 +189,7 @@ async fn concurrent_creators_agree_on_each_variant(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_warehouse_narrows_every_list(backend: &Backend) {
+async fn the_warehouse_filter_applies_to_every_kind_of_record_list(backend: &Backend) {
     let inventory = open(backend).await;
     let record = |sku: &str, variant, warehouse, stock| {
         let name = RecordName::sku(sku).warehouse(warehouse);
@@ -235,7 +235,7 @@ async fn stocks(inventory: &Inventory, selection: &Selection) -> Vec<u64> {
 }
 
 #[apply(on_every_database)]
-async fn a_record_lists_its_open_holds_only(backend: &Backend) {
+async fn listing_the_open_holds_of_a_record_leaves_out_closed_ones(backend: &Backend) {
     let inventory = open(backend).await;
     let key = inventory.create("TEE", 10).await.unwrap().key;
     let order = |id| OrderId::new(id).unwrap();

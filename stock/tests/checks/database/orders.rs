@@ -46,7 +46,7 @@ pub(super) async fn expire_all(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn forty_customers_get_two_units_each_from_two_instances(backend: &Backend) {
+async fn per_customer_purchase_limits_are_exact_across_two_instances(backend: &Backend) {
     let services = two_instances(backend).await;
     let clients = services.each_ref().map(|it| Client::new(it.url()));
     each_customer_gets_exactly_the_limit(&clients.each_ref()).await;
@@ -54,7 +54,7 @@ async fn forty_customers_get_two_units_each_from_two_instances(backend: &Backend
 
 /// The lock adds one hold and changes another one, and each page of the expiry has a single hold.
 #[apply(on_every_database)]
-async fn the_holds_of_one_lock_expire_in_one_request(backend: &Backend) {
+async fn holds_that_an_order_locked_together_expire_in_one_request(backend: &Backend) {
     let repository = backend.row_lock();
     let keys = make_many(repository.as_ref(), 3, 10).await;
     let order = fresh_order();
@@ -90,7 +90,9 @@ async fn the_holds_of_one_lock_expire_in_one_request(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn an_order_is_pruned_whole_and_then_no_longer_counts(backend: &Backend) {
+async fn an_order_is_pruned_whole_and_then_no_longer_counts_towards_customer_limits(
+    backend: &Backend,
+) {
     let inventory = shop(backend).await;
     let order = inventory.order("1");
     let lock = order.lock([("A", 5)]).customer("ann").expires_in(HOUR);
@@ -134,7 +136,7 @@ async fn an_order_is_pruned_whole_and_then_no_longer_counts(backend: &Backend) {
 
 /// The statement is what an older release does to a hold whose levels end as they began.
 #[apply(on_every_database)]
-async fn totals_are_unknown_for_good_after_a_write_of_an_older_release(backend: &Backend) {
+async fn order_line_totals_stay_unknown_after_an_older_release_writes_the_hold(backend: &Backend) {
     let inventory = shop(backend).await;
     let order = inventory.order("1");
     order
@@ -173,7 +175,9 @@ async fn totals_are_unknown_for_good_after_a_write_of_an_older_release(backend: 
 
 /// Requests read only a part of the holds of such an order.
 #[apply(on_every_database)]
-async fn an_order_with_many_closed_holds_follows_the_same_rules(backend: &Backend) {
+async fn limits_expiry_and_paging_work_for_an_order_with_a_thousand_closed_holds(
+    backend: &Backend,
+) {
     let inventory = shop(backend).await;
     let names: Vec<_> = (1..=1_000).map(RecordName::variant).collect();
     let records = names.iter().map(|name| NewRecord::new(name.clone(), 1));

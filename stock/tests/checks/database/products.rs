@@ -35,7 +35,7 @@ fn assert_exceeds_limit<T: std::fmt::Debug>(outcome: Result<T, Error>) {
 }
 
 #[apply(on_every_database)]
-async fn a_further_warehouse_gets_the_product_of_its_variant(backend: &Backend) {
+async fn a_record_in_a_new_warehouse_inherits_the_product_of_its_variant(backend: &Backend) {
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     let first = "sku,warehouse,product_id,qty\nM,0,7,5\nL,1,,5\nL,0,7,5\nS,0,,5\n";
     shop.apply(first).await.is_clean();

@@ -67,7 +67,7 @@ async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn S
 }
 
 #[apply(on_every_database)]
-async fn a_thousand_records_at_once(backend: &Backend) {
+async fn a_request_for_a_thousand_records_is_applied_atomically_and_only_once(backend: &Backend) {
     for repository in [backend.row_lock(), backend.redlocked(&sim_locks())] {
         a_request_over_a_thousand_records(backend, repository.as_ref()).await;
     }
@@ -75,7 +75,7 @@ async fn a_thousand_records_at_once(backend: &Backend) {
 
 /// Only the resident repository can change a resident record.
 #[apply(on_every_database)]
-async fn levels_in_redis_are_left_alone(backend: &Backend) {
+async fn the_row_lock_repository_rejects_changes_to_records_resident_in_redis(backend: &Backend) {
     let repository = backend.row_lock();
     let (key, other) = (
         records::make(repository.as_ref(), 10).await,

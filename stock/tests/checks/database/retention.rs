@@ -14,7 +14,7 @@ use crate::support::records::{self, explained, fresh_order, lock, make, quantity
 
 /// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold again.
 #[apply(on_every_database)]
-async fn closed_holds_are_pruned(backend: &Backend) {
+async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 100).await;
     let change =
@@ -91,7 +91,7 @@ async fn closed_holds_are_pruned(backend: &Backend) {
 
 /// Pruning removes the oldest entries. The rest must still explain the levels.
 #[apply(on_every_database)]
-async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_else(backend: &Backend) {
+async fn pruning_the_log_forgets_request_ids_and_keeps_the_audit_consistent(backend: &Backend) {
     let repository = backend.row_lock();
     let keys = [
         records::make(repository.as_ref(), 10).await,
@@ -137,7 +137,7 @@ async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_else(backend: 
 /// Entries of different requests are mixed in the log. While it is pruned page by page, each request must be remembered
 /// or forgotten completely.
 #[apply(on_every_database)]
-async fn no_request_is_pruned_in_parts(backend: &Backend) {
+async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) {
     let mut keys = Vec::new();
     for _ in 0..4 {
         keys.push(records::make(backend.row_lock().as_ref(), 1_000).await);
@@ -217,9 +217,7 @@ async fn together(store: &store::Store, keys: &[StockKey], requests: &[Request])
 }
 
 #[apply(on_every_database)]
-async fn the_manuals_query_finds_the_stock_on_an_earlier_date_also_after_pruning(
-    backend: &Backend,
-) {
+async fn the_documented_query_finds_the_stock_of_a_past_date_even_after_pruning(backend: &Backend) {
     let repository = backend.row_lock();
     let add = async |key, units| {
         let change = Change::new(key, Operation::Add, quantity(units));

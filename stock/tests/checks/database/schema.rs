@@ -44,7 +44,7 @@ async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
 
 /// The error says that tables are missing, or belong to another version.
 #[apply(on_every_database)]
-async fn tables_of_another_version_are_named(backend: &Backend) {
+async fn an_older_newer_or_incomplete_schema_is_reported_as_a_schema_error(backend: &Backend) {
     backend.store.check_schema().await.unwrap();
     let (repositories, key) = (
         backend.both_repositories(),

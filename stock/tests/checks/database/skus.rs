@@ -34,7 +34,7 @@ fn in_warehouse(sku: &str, warehouse_id: u64) -> NewRecord {
 }
 
 #[apply(on_every_database)]
-async fn a_former_sku_keeps_naming_its_variant(backend: &Backend) {
+async fn after_a_rename_the_old_sku_still_resolves_to_its_variant(backend: &Backend) {
     let inventory = open(backend).await;
     let key = inventory.create("OLD", 5).await.unwrap().key;
     inventory.create("OTHER", 1).await.unwrap();
@@ -85,7 +85,7 @@ async fn a_former_sku_keeps_naming_its_variant(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn one_of_several_simultaneous_renames_wins(backend: &Backend) {
+async fn only_one_of_several_conflicting_concurrent_sku_renames_succeeds(backend: &Backend) {
     let inventories = [open(backend).await, open(backend).await];
     let skus = ["A", "B", "C", "D"];
     inventories[0]
@@ -155,7 +155,9 @@ async fn records_are_listed_by_several_skus_and_by_a_prefix(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
-async fn a_search_by_prefix_passes_over_the_skus_of_other_warehouses(backend: &Backend) {
+async fn a_sku_prefix_search_in_one_warehouse_skips_the_skus_of_other_warehouses(
+    backend: &Backend,
+) {
     let inventory = open(backend).await;
     let record = |number: u64| {
         let warehouse = u64::from([5, 1_001, 1_002, 1_099].contains(&number));

@@ -14,7 +14,7 @@ use crate::support::records::{explained, make, quantity};
 
 /// A write based on an old read would undo later changes.
 #[apply(on_every_database)]
-async fn a_stale_version_or_fence_is_never_written(backend: &Backend) {
+async fn a_row_write_with_a_stale_version_or_fencing_token_is_a_conflict(backend: &Backend) {
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 10).await;
     let old = backend.store.read(key).await.unwrap().unwrap();
@@ -44,7 +44,7 @@ async fn a_stale_version_or_fence_is_never_written(backend: &Backend) {
 /// Rows, entries and holds are written completely or not at all. If another
 /// writer came first, there is a conflict.
 #[apply(on_every_database)]
-async fn what_is_put_at_once_is_written_as_it_is_or_not_at_all(backend: &Backend) {
+async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(backend: &Backend) {
     let repository = RowLock::new(backend.store.clone());
     let key = make(&repository, 100).await;
     let row = backend

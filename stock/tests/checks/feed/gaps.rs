@@ -9,7 +9,7 @@ use super::on_every_server;
 use crate::support::followed::{Followed, insert, versions, write_changes};
 
 #[apply(on_every_server)]
-async fn a_change_that_is_committed_late_is_delivered_late_and_once(mut shop: Followed) {
+async fn the_feed_delivers_a_change_committed_out_of_order_exactly_once(mut shop: Followed) {
     let late = shop.under_way(1).await;
     for version in 1..=2 {
         shop.add(2).await;
@@ -25,7 +25,7 @@ async fn a_change_that_is_committed_late_is_delivered_late_and_once(mut shop: Fo
 }
 
 #[apply(on_every_server)]
-async fn more_changes_than_fit_into_one_answer_may_be_committed_late(mut shop: Followed) {
+async fn the_feed_delivers_a_late_commit_that_is_larger_than_one_page(mut shop: Followed) {
     let late = shop.under_way(2_500).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
@@ -35,7 +35,7 @@ async fn more_changes_than_fit_into_one_answer_may_be_committed_late(mut shop: F
 }
 
 #[apply(on_every_server)]
-async fn a_change_is_delivered_however_long_its_transaction_takes(mut shop: Followed) {
+async fn the_feed_delivers_a_change_however_long_its_transaction_takes(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
     // The service must have seen a newer entry. A change of its newest one means that the database has gone back in time.
@@ -51,7 +51,7 @@ async fn a_change_is_delivered_however_long_its_transaction_takes(mut shop: Foll
 
 /// Locks on the end of the log keep an `INSERT` between taking its number and adding its row.
 #[apply(on_every_server)]
-async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut shop: Followed) {
+async fn the_feed_delivers_a_change_whose_insert_stalled_after_taking_its_id(mut shop: Followed) {
     let url = shop.backend.url.clone();
     let connect = async || MySqlConnection::connect(&url).await.unwrap();
     let (mut slow, mut fast, mut blocker) = (connect().await, connect().await, connect().await);
@@ -76,7 +76,7 @@ async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut shop: Follow
 }
 
 #[apply(on_every_server)]
-async fn the_first_cursor_of_a_young_log_misses_no_open_transaction(mut shop: Followed) {
+async fn the_first_feed_cursor_of_a_new_log_misses_no_open_transaction(mut shop: Followed) {
     shop.prune_all().await;
     let late = shop.under_way(1).await;
     shop.add(2).await;
@@ -86,7 +86,7 @@ async fn the_first_cursor_of_a_young_log_misses_no_open_transaction(mut shop: Fo
 }
 
 #[apply(on_every_server)]
-async fn rollbacks_do_not_stop_the_feed_even_behind_a_stopped_writer(mut shop: Followed) {
+async fn rollbacks_do_not_stall_the_feed_even_behind_an_open_transaction(mut shop: Followed) {
     let stopped = shop.under_way(1).await;
     let mut other = MySqlConnection::connect(&shop.backend.url).await.unwrap();
     for version in 1..=300 {
@@ -111,7 +111,7 @@ async fn a_locked_record_does_not_stop_the_feed(mut shop: Followed) {
 
 /// Older versions keep the gap of a rollback for a minute.
 #[apply(on_every_server)]
-async fn a_cursor_of_an_older_version_continues_in_its_gaps(mut shop: Followed) {
+async fn a_feed_cursor_from_an_older_release_gets_the_changes_in_its_gaps(mut shop: Followed) {
     let mut undone = shop.backend.store.begin().await.unwrap();
     write_changes(&mut undone, 1).await;
     undone.rollback().await;
@@ -127,7 +127,7 @@ async fn a_cursor_of_an_older_version_continues_in_its_gaps(mut shop: Followed) 
 /// Other sessions can see a commit a moment before it is on the disk. A consumer must not know more than the database after a
 /// crash. That also holds for the commit with which another instance has stored the head.
 #[apply(on_every_server)]
-async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
+async fn the_feed_commits_before_delivering_so_that_the_changes_are_durable(mut shop: Followed) {
     shop.add(1).await;
     let commits = "SELECT revision FROM stock_feed WHERE name = 'head' AND numbers = '3'";
     let is_stored = async || !shop.backend.by_hand(commits).await.is_empty();
@@ -139,7 +139,7 @@ async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
 }
 
 #[apply(on_every_server)]
-async fn a_statement_that_only_reads_the_log_does_not_keep_gaps_open(mut shop: Followed) {
+async fn a_statement_that_only_reads_the_log_does_not_keep_feed_gaps_open(mut shop: Followed) {
     let archive = "CREATE TABLE archive (id BIGINT, has_waited BIGINT)";
     shop.backend.by_hand(archive).await;
     let gate = "CONCAT(DATABASE(), ':archive')";

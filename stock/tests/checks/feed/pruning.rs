@@ -12,7 +12,7 @@ async fn is_told(shop: &Followed) {
 }
 
 #[apply(on_every_server)]
-async fn a_consumer_that_has_read_everything_continues_on_an_emptied_log(mut shop: Followed) {
+async fn a_caught_up_feed_consumer_continues_after_the_whole_log_is_pruned(mut shop: Followed) {
     assert_eq!(shop.prune_all().await, 2);
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.newest().await, shop.path);
@@ -27,7 +27,7 @@ async fn a_consumer_that_has_read_everything_continues_on_an_emptied_log(mut sho
 }
 
 #[apply(on_every_server)]
-async fn a_consumer_is_told_if_a_change_in_its_gap_was_pruned(mut shop: Followed) {
+async fn a_feed_consumer_gets_410_if_a_late_commit_was_pruned_before_delivery(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
@@ -38,7 +38,7 @@ async fn a_consumer_is_told_if_a_change_in_its_gap_was_pruned(mut shop: Followed
 }
 
 #[apply(on_every_server)]
-async fn a_rollback_in_a_pruned_gap_is_no_missed_change(mut shop: Followed) {
+async fn a_feed_consumer_gets_no_410_if_its_pruned_gap_was_only_a_rollback(mut shop: Followed) {
     let undone = shop.under_way(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
@@ -50,7 +50,7 @@ async fn a_rollback_in_a_pruned_gap_is_no_missed_change(mut shop: Followed) {
 }
 
 #[apply(on_every_server)]
-async fn a_change_that_commits_after_the_pruning_of_newer_ones_is_delivered(mut shop: Followed) {
+async fn the_feed_delivers_a_change_that_commits_after_newer_ones_were_pruned(mut shop: Followed) {
     shop.prune_all().await;
     let late = shop.under_way(1).await;
     shop.add(2).await;
@@ -63,7 +63,7 @@ async fn a_change_that_commits_after_the_pruning_of_newer_ones_is_delivered(mut 
 
 /// Older versions delete the oldest entries, and leave no note for the feed.
 #[apply(on_every_server)]
-async fn a_consumer_is_told_of_what_an_older_version_has_pruned(mut shop: Followed) {
+async fn a_feed_consumer_gets_410_if_an_older_release_pruned_an_unread_change(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);

@@ -21,13 +21,13 @@ async fn assert_new_beginning(shop: &mut Followed) {
 }
 
 #[apply(on_every_server)]
-async fn each_truncation_ends_all_cursors(mut shop: Followed) {
+async fn each_truncation_of_the_log_invalidates_existing_feed_cursors(mut shop: Followed) {
     assert_new_beginning(&mut shop).await;
     assert_new_beginning(&mut shop).await;
 }
 
 #[apply(on_every_server)]
-async fn the_truncation_of_an_empty_log_ends_all_cursors(mut shop: Followed) {
+async fn truncating_an_empty_log_invalidates_existing_feed_cursors(mut shop: Followed) {
     shop.add(1).await;
     assert_eq!(shop.next().await, [(1, 1)]);
     shop.prune_all().await;

@@ -16,7 +16,7 @@ use Operation::{Add, Lock, Reserve, Unlock};
 
 /// A batch is carried out completely, in the given order, or not at all. It may change a record several times.
 #[apply(on_every_repository)]
-async fn a_batch_is_done_whole_or_not_at_all(subject: &Subject) {
+async fn a_batch_of_changes_is_applied_in_order_or_not_at_all(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (first, second) = (make(repository, 5).await, make(repository, 5).await);
     let order = fresh_order();
@@ -82,7 +82,7 @@ async fn a_batch_is_done_whole_or_not_at_all(subject: &Subject) {
 
 /// Batches with the same records in opposite orders must not deadlock.
 #[apply(on_concurrent_repositories)]
-async fn opposite_batches_do_not_lock_each_other_out(subject: &Subject) {
+async fn batches_that_lock_records_in_opposite_orders_do_not_deadlock(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let mut keys = Vec::new();
     for _ in 0..4 {
@@ -118,7 +118,7 @@ async fn lock_in_this_order(repository: Arc<dyn StockRepository>, keys: Vec<Stoc
 
 /// The largest allowed number of changes succeeds, and one more is refused.
 #[apply(on_every_repository)]
-async fn a_request_has_a_bounded_number_of_changes(subject: &Subject) {
+async fn a_request_with_no_changes_or_too_many_is_rejected(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 1).await;
     let add = Change::new(key, Add, quantity(1));

@@ -26,7 +26,7 @@ type Step<'a> = (
 
 /// An order moves only the units that it holds, and other operations cannot take them.
 #[apply(on_every_repository)]
-async fn an_order_moves_what_it_holds(subject: &Subject) {
+async fn an_order_moves_only_its_own_units_and_other_requests_cannot_take_them(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 20).await;
     let (mine, other) = (fresh_order(), fresh_order());
@@ -112,7 +112,7 @@ async fn an_order_moves_what_it_holds(subject: &Subject) {
 /// An expired hold stays until it is unlocked. A payment that comes earlier counts, and a later one is refused.
 /// Unlocking it again, or after it has changed, does nothing.
 #[apply(on_every_repository)]
-async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
+async fn an_overdue_hold_can_be_paid_or_extended_until_the_expiry_unlocks_it(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
     let (paid, late, prolonged) = (fresh_order(), fresh_order(), fresh_order());
@@ -187,7 +187,7 @@ async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
 /// An order has paid for some of its locked units, and the rest has expired. The order keeps the paid units. For the
 /// others it gets the error that they have expired, until it locks again.
 #[apply(on_every_repository)]
-async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject: &Subject) {
+async fn a_partly_paid_hold_loses_only_its_unpaid_units_when_it_expires(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, order) = (make(repository, 10).await, fresh_order());
     let change =
@@ -269,7 +269,7 @@ async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject: &Subject) 
 
 /// Lists an order's holds of several records, newest first.
 #[apply(on_every_repository)]
-async fn the_holds_of_an_order_are_listed(subject: &Subject) {
+async fn the_holds_of_an_order_are_listed_in_pages_newest_first(subject: &Subject) {
     let repository = subject.repository();
     let (order, size) = (fresh_order(), PageSize::clamped(2));
     let mut keys = Vec::new();

@@ -23,7 +23,7 @@ const TASKS: u64 = 16;
 
 /// A second create returns the first record.
 #[apply(on_every_repository)]
-async fn records_are_made_once(subject: &Subject) {
+async fn creating_an_existing_record_returns_it_unchanged(subject: &Subject) {
     let repository = subject.repository();
     let (key, product) = (fresh_key(), Id::new(7).expect("small"));
     let made = repository
@@ -49,7 +49,7 @@ async fn records_are_made_once(subject: &Subject) {
 
 /// Reading and changing a missing record is an error.
 #[apply(on_every_repository)]
-async fn records_that_are_not_there_are_not_found(subject: &Subject) {
+async fn reading_or_changing_a_missing_record_fails_with_not_found(subject: &Subject) {
     let repository = subject.repository();
     let missing = fresh_key();
     let read = repository.get(missing).await.expect_err("nothing there");
@@ -66,7 +66,9 @@ async fn records_that_are_not_there_are_not_found(subject: &Subject) {
 
 /// Runs all seven operations, and checks the levels after each.
 #[apply(on_every_repository)]
-pub(crate) async fn orders_live_through_their_operations(subject: &Subject) {
+pub(crate) async fn each_stock_operation_updates_the_levels_the_version_and_the_log(
+    subject: &Subject,
+) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
     // Each operation, with the available, locked and reserved units after it.
@@ -98,7 +100,7 @@ pub(crate) async fn orders_live_through_their_operations(subject: &Subject) {
 
 /// Checks each refusal and its code. The record must not change.
 #[apply(on_every_repository)]
-async fn refusals_change_nothing(subject: &Subject) {
+async fn a_rejected_operation_returns_its_error_code_and_changes_nothing(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
     repository
@@ -136,7 +138,7 @@ async fn refusals_change_nothing(subject: &Subject) {
 /// Sixteen tasks buy all units of a record, through all repositories at once. No unit is sold twice or lost, and every
 /// change is logged once.
 #[apply(on_concurrent_repositories)]
-pub(crate) async fn a_rush_sells_what_there_is(subject: &Subject) {
+pub(crate) async fn concurrent_buyers_buy_each_unit_of_a_record_exactly_once(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let stock = 100;
     let key = make(repositories[0].as_ref(), stock).await;

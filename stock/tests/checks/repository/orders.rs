@@ -73,7 +73,7 @@ fn keys_of(answer: &Answer) -> Vec<StockKey> {
 
 /// Each verb moves all units of the order in the state that it takes from, and none of another order.
 #[apply(on_every_repository)]
-async fn a_whole_order_is_paid_shipped_cancelled_and_refunded(subject: &Subject) {
+async fn paying_shipping_unlocking_or_refunding_an_order_moves_all_its_units(subject: &Subject) {
     let [a, b] = two_records(subject, 10).await;
     let (order, other) = (Order::new(subject), Order::new(subject));
     other.done(lock_lines(&[(a, 1)])).await;
@@ -150,7 +150,7 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
 
 /// An extension sets the time of locked units, also to a shorter one and for a sold-out article. No unit moves.
 #[apply(on_every_repository)]
-async fn an_order_is_extended_without_moving_units(subject: &Subject) {
+async fn extending_an_order_changes_its_expiry_and_moves_no_units(subject: &Subject) {
     let [sold_out, paid] = two_records(subject, 2).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(paid, 1)])).await;
@@ -193,7 +193,7 @@ async fn an_order_is_extended_without_moving_units(subject: &Subject) {
 }
 
 #[apply(on_every_repository)]
-async fn a_cart_is_replaced_and_cancelled(subject: &Subject) {
+async fn replacing_a_cart_swaps_its_holds_and_cancelling_frees_all_its_units(subject: &Subject) {
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 2), (b, 1)])).await;
@@ -237,7 +237,7 @@ impl StockRepository for Overtaken {
 
 /// The order gets another record after its holds were read, and before their rows are locked.
 #[apply(on_every_repository)]
-async fn an_order_that_grows_meanwhile_is_moved_whole(subject: &Subject) {
+async fn paying_an_order_includes_a_hold_that_was_added_concurrently(subject: &Subject) {
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 1)])).await;

@@ -14,7 +14,9 @@ use Operation::{Add, Lock, Unlock};
 /// A repeated request changes nothing and gets its first answer, even if the levels would not allow it any more.
 /// Another request with the same id is a conflict.
 #[apply(on_every_repository)]
-async fn a_request_that_comes_again_gets_its_first_answer(subject: &Subject) {
+async fn a_retry_gets_the_first_response_and_another_request_with_its_id_conflicts(
+    subject: &Subject,
+) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, other) = (make(repository, 10).await, make(repository, 10).await);
     let id = RequestId::make();
@@ -63,7 +65,7 @@ async fn a_request_that_comes_again_gets_its_first_answer(subject: &Subject) {
 
 /// A refused request is not remembered. If it is possible later, it succeeds.
 #[apply(on_every_repository)]
-async fn a_refused_request_is_decided_anew(subject: &Subject) {
+async fn a_rejected_request_can_succeed_when_retried_with_the_same_id(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 1).await;
     let request = Request::one(Change::new(key, Lock, quantity(2))).id(RequestId::make());
@@ -88,7 +90,7 @@ async fn a_refused_request_is_decided_anew(subject: &Subject) {
 
 /// A request that several repositories get at the same time is carried out once, and all callers get the same answer.
 #[apply(on_concurrent_repositories)]
-async fn a_request_sent_at_once_is_carried_out_once(subject: &Subject) {
+async fn concurrent_duplicates_of_a_request_are_applied_once(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let keys = [
         make(repositories[0].as_ref(), 10).await,
@@ -122,7 +124,7 @@ async fn a_request_sent_at_once_is_carried_out_once(subject: &Subject) {
 
 /// The log has the requests, their orders and their sequence. Ids made by the service work like those of clients.
 #[apply(on_every_repository)]
-async fn the_log_tells_what_was_asked_for(subject: &Subject) {
+async fn the_stock_log_lists_each_change_with_its_request_id_and_order(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 10).await;
     let order = order();

@@ -13,7 +13,7 @@ use crate::support::records::{
 
 /// Five units, of which four are paid, and only three are on the shelf. The refusal of the count names the way out.
 #[apply(on_every_repository)]
-async fn missing_units_are_removed_but_never_those_of_orders(subject: &Subject) {
+async fn a_write_off_removes_available_units_but_never_those_held_by_orders(subject: &Subject) {
     let repository = subject.repository();
     let (key, order) = (make(repository, 5).await, fresh_order());
     let of_order =
@@ -69,7 +69,7 @@ async fn missing_units_are_removed_but_never_those_of_orders(subject: &Subject) 
 
 /// A transfer is all or nothing. Its repeat is compared with everything that it asked for.
 #[apply(on_every_repository)]
-async fn a_transfer_is_carried_out_once(subject: &Subject) {
+async fn a_transfer_between_warehouses_is_atomic_and_idempotent(subject: &Subject) {
     let repository = subject.repository();
     let [from, to] = make_in_warehouses(repository, [6, 0]).await;
     let reason = Reason::new(&"📦".repeat(32)).expect("short enough");
@@ -121,7 +121,7 @@ async fn a_transfer_is_carried_out_once(subject: &Subject) {
 
 /// A lock is refused if fewer units than `keep` would stay available.
 #[apply(on_every_repository)]
-async fn a_lock_leaves_the_units_that_must_stay(subject: &Subject) {
+async fn locking_units_is_rejected_if_fewer_than_keep_would_stay_available(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 8).await;
     repository.change(lock(key, 1)).await.expect("locked");

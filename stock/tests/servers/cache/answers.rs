@@ -48,7 +48,7 @@ async fn available(instance: &Instance, key: StockKey) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_has_refused_a_buyer_does_not_offer_the_unit() {
+async fn a_rejected_change_refreshes_the_stale_record_in_the_cache() {
     let scene = Scene::new().await;
     let reader = &scene.reader;
     let refused: [fn(StockKey) -> Change; 3] = [
@@ -72,7 +72,7 @@ async fn an_instance_that_has_refused_a_buyer_does_not_offer_the_unit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_reads_nothing_older_than_a_repeated_answer() {
+async fn a_cached_read_is_never_older_than_a_replayed_response() {
     let scene = Scene::new().await;
     let reader = &scene.reader;
     let (key, sale) = scene.sell_last_unit().await;
@@ -89,7 +89,7 @@ async fn an_instance_reads_nothing_older_than_a_repeated_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_reads_nothing_older_than_its_lists_and_logs() {
+async fn a_cached_read_is_never_older_than_an_earlier_list_log_or_feed_response() {
     let redis = RedisServer::start().await.unwrap();
     let running = Running::with(|settings| {
         settings.redis_host = Some("127.0.0.1".to_owned().into());
@@ -117,7 +117,7 @@ async fn a_service_reads_nothing_older_than_its_lists_and_logs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sold_out_article_stays_in_the_cache_while_buyers_are_refused() {
+async fn a_sold_out_record_stays_in_the_cache_while_orders_are_rejected() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
     let instance = Instance::connected(&backend, &redis).await;
     let key = make(&instance.cached, 0).await;
@@ -130,7 +130,7 @@ async fn a_sold_out_article_stays_in_the_cache_while_buyers_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_is_back_tells_the_others_what_it_has_sold() {
+async fn an_instance_that_reconnects_to_redis_publishes_its_changes_to_other_caches() {
     let scene = Scene::new().await;
     let (key, _) = scene.sell_last_unit().await;
     scene.proxy.set(Mode::Forward);
@@ -138,7 +138,7 @@ async fn an_instance_that_is_back_tells_the_others_what_it_has_sold() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_is_back_with_too_many_records_clears_the_caches() {
+async fn an_instance_that_reconnects_with_too_many_unsent_records_clears_all_caches() {
     let scene = Scene::new().await;
     let many = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) \
         INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) \

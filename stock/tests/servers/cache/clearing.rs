@@ -8,7 +8,7 @@ use crate::support::cache::{Instance, settings, version_in};
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_restore_clearing_forgets_newer_versions() {
+async fn clearing_the_cache_after_a_database_restore_drops_the_newer_versions() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let (first, second) = tokio::join!(
@@ -63,7 +63,7 @@ async fn after_a_restore_clearing_forgets_newer_versions() {
 
 /// The instance learns of the new generation only after its commit.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_just_after_a_clearing_reaches_other_instances() {
+async fn a_change_just_after_the_cache_is_cleared_reaches_other_instances() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
     cache::clear(&settings(&redis).redis.unwrap())
         .await

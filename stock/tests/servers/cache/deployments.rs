@@ -11,7 +11,7 @@ const SECRET: &str = "ABCDEFGHIJKLM";
 pub(crate) const UNUSABLE: &str = "Redis cannot be used";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_with_the_records_of_another_database_is_named() {
+async fn an_instance_warns_if_its_redis_has_the_records_of_another_database() {
     let redis = RedisServer::start().await.unwrap();
     let port = redis.port().to_string();
     let start = async |database: &'static str, db: &'static str, repository: &'static str| {

@@ -89,7 +89,7 @@ async fn sell(client: &Client, order: u64, sku: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thousand_reads_need_no_query_after_the_first_read_or_the_warm_up() {
+async fn reads_by_sku_need_no_query_after_the_first_read_or_a_cache_warm_up() {
     let skus = Vec::from_iter((10..30).map(|number| format!("SKU-{number}")));
     let in_both = |sku| [(sku, 0), (sku, 99)];
     let records = Vec::from_iter(skus.iter().map(String::as_str).flat_map(in_both));
@@ -130,7 +130,7 @@ async fn a_thousand_reads_need_no_query_after_the_first_read_or_the_warm_up() {
 
 /// A cached record lasts five minutes, so only a message can bring a change within `PATIENCE`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_shows_the_sale_of_another_instance_also_after_a_rename_and_a_restore() {
+async fn a_read_by_sku_shows_another_instances_sale_even_after_a_rename_or_restore() {
     let site = Site::new(Backend::sqlite().await, &[("MUG", 0)]).await;
     let ((_first, seller), (_second, reader)) = tokio::join!(site.serve(&[]), site.serve(&[]));
     let shows = async |query: &str, expected: Value| {
@@ -167,7 +167,7 @@ async fn a_read_shows_the_sale_of_another_instance_also_after_a_rename_and_a_res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_level_of_a_resident_record_has_the_orders_that_wait_in_redis() {
+async fn the_levels_of_a_resident_record_include_orders_still_queued_in_redis() {
     let site = Site::new(Backend::sqlite().await, &[("MUG", 0), ("TEE", 0)]).await;
     let resident = [
         ("STOCK_REPOSITORY", "resident"),
@@ -188,7 +188,7 @@ async fn the_level_of_a_resident_record_has_the_orders_that_wait_in_redis() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_warm_up_takes_skus_and_ids() {
+async fn the_cache_warm_command_accepts_skus_and_ids() {
     let records = [("TEE/M", 0), ("TEE/M", 3), ("007", 0), ("5/0", 0)];
     let site = Site::new(Backend::sqlite().await, &records).await;
     let list = [("STOCK_CACHE_WARM", "007, TEE/M")];

@@ -10,7 +10,7 @@ use crate::support::cache::{Instance, hash, name, settings, version_in};
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_reads_its_own_writes_in_any_state_of_redis() {
+async fn an_instance_reads_its_own_writes_after_redis_returns_with_older_data() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let instance = Instance::connected(&backend, &redis).await;
@@ -32,7 +32,7 @@ async fn an_instance_reads_its_own_writes_in_any_state_of_redis() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_that_is_killed_and_comes_back_is_used_again() {
+async fn the_cache_uses_redis_again_after_redis_is_killed_and_restarted() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let (first, second) = tokio::join!(
@@ -60,7 +60,7 @@ async fn a_redis_that_is_killed_and_comes_back_is_used_again() {
 
 /// An instance is cut off until the newer version of another instance has expired in Redis.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_waited_too_long_does_not_bring_back_an_old_version() {
+async fn a_delayed_cache_write_does_not_restore_an_old_version_after_expiry() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
     let ttl = Duration::from_secs(2);
     let (late, proxy) = Instance::cut_off(&backend, &redis, ttl).await;
@@ -82,7 +82,7 @@ async fn a_write_that_waited_too_long_does_not_bring_back_an_old_version() {
 
 /// The newer version keeps older writes of other instances out, so it must stay.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_waited_too_long_leaves_a_newer_version_alone() {
+async fn a_delayed_cache_write_keeps_a_newer_version_in_redis() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
     let (late, proxy) = Instance::cut_off(&backend, &redis, Duration::from_millis(1)).await;
     let key = make(&late.cached, 10).await;

@@ -16,7 +16,7 @@ use crate::support::own_process::own_process;
 use crate::support::records::{fresh_key, make, quantity};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_level_answers_and_says_so() {
+async fn a_read_reports_whether_the_process_redis_or_the_database_served_it() {
     own_process!();
     let figures = PrometheusBuilder::new().install_recorder().unwrap();
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
@@ -60,7 +60,7 @@ async fn each_level_answers_and_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_reader_does_not_bring_back_what_it_read() {
+async fn a_slow_database_read_does_not_put_a_stale_record_into_the_cache() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let (slow, quick) = tokio::join!(
@@ -91,7 +91,7 @@ async fn a_slow_reader_does_not_bring_back_what_it_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_reader_goes_to_the_database_for_all() {
+async fn concurrent_cache_misses_for_a_record_share_one_database_read() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let instance = Instance::connected(&backend, &redis).await;
@@ -120,7 +120,7 @@ async fn one_reader_goes_to_the_database_for_all() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_elsewhere_are_heard_of() {
+async fn a_change_by_another_instance_updates_the_cache_without_a_database_read() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let (first, second) = tokio::join!(
@@ -167,7 +167,7 @@ async fn another_environment_on_the_same_redis_does_not_empty_the_cache() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_given_again_is_not_news() {
+async fn a_replayed_response_does_not_put_its_old_record_into_the_cache() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let key = make(backend.row_lock().as_ref(), 10).await;
@@ -189,7 +189,7 @@ async fn an_answer_given_again_is_not_news() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn warm_records_are_at_hand() {
+async fn after_a_cache_warm_up_records_are_read_from_the_local_cache() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let (first, second) = tokio::join!(

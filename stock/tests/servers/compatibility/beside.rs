@@ -37,7 +37,8 @@ fn is_release(name: &str) -> anyhow::Result<bool> {
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Result<()> {
+async fn old_and_new_versions_together_sell_each_unit_and_apply_each_request_once()
+-> anyhow::Result<()> {
     const UNITS: u64 = 200;
     let site = Site::start(Servers::MariaDb).await?;
     let instances = both(&site).await?;
@@ -84,7 +85,7 @@ async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Re
 /// Two present instances, with the shortest and the longest leases, forward to each other and sell beside the release.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn no_version_starves_at_a_hot_record() -> anyhow::Result<()> {
+async fn neither_the_old_nor_the_new_version_starves_on_a_hot_record() -> anyhow::Result<()> {
     const UNITS: u64 = 6_000;
     let site = Site::start(Servers::MariaDb).await?;
     let instances = [
@@ -116,7 +117,7 @@ async fn no_version_starves_at_a_hot_record() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn each_version_pays_and_expires_the_holds_of_the_other() -> anyhow::Result<()> {
+async fn old_and_new_versions_pay_and_expire_each_others_holds() -> anyhow::Result<()> {
     for is_release_first in [true, false] {
         let site = Site::start(Servers::MariaDb).await?;
         let [old, new] = both(&site).await?;
@@ -200,7 +201,8 @@ fn requests_that_the_release_lacks() -> Vec<Value> {
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> anyhow::Result<()> {
+async fn an_old_release_reads_the_data_of_newer_endpoints_and_expires_their_holds()
+-> anyhow::Result<()> {
     let site = Site::start(Servers::MariaDb).await?;
     let [old, new] = both(&site).await?;
     old.expect(&create("1/0", 1, 10)).await?;
@@ -263,7 +265,8 @@ async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> 
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn each_total_of_an_order_is_right_or_unknown() -> anyhow::Result<()> {
+async fn order_totals_are_correct_or_null_after_an_old_release_changes_the_order()
+-> anyhow::Result<()> {
     let site = Site::start(Servers::MariaDb).await?;
     let [old, new] = both(&site).await?;
     old.expect(&create("1/0", 1, 20)).await?;
@@ -309,7 +312,8 @@ async fn each_total_of_an_order_is_right_or_unknown() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn the_release_reads_replaced_carts_and_cannot_pay_a_cancelled_order() -> anyhow::Result<()> {
+async fn an_old_release_reads_replaced_carts_and_cannot_pay_a_cancelled_order() -> anyhow::Result<()>
+{
     let site = Site::start(Servers::MariaDb).await?;
     let [old, new] = both(&site).await?;
     old.expect(&create("1/0", 1, 20)).await?;

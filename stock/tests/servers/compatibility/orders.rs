@@ -34,7 +34,7 @@ async fn refusal(instance: &Instance, request: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn the_stored_orders_of_the_release_are_read_and_finished() -> anyhow::Result<()> {
+async fn orders_stored_by_an_old_release_can_be_read_and_completed() -> anyhow::Result<()> {
     for servers in [Servers::Redis, Servers::MariaDb] {
         let site = Site::restore(servers, &Release::named("94fae6b")).await?;
         let new = site.serve(stock(), &[]).await?;

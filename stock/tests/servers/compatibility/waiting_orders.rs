@@ -50,7 +50,7 @@ async fn journal(site: &Site) -> anyhow::Result<Commands> {
 }
 
 #[tokio::test]
-async fn waiting_orders_are_written_once_and_their_units_are_not_sold_again() -> anyhow::Result<()>
+async fn orders_queued_before_an_upgrade_are_written_once_and_not_sold_again() -> anyhow::Result<()>
 {
     for (name, waiting, left) in [
         ("cbd55d1", &IN_JOURNAL[..], 21),
@@ -80,7 +80,8 @@ async fn waiting_orders_are_written_once_and_their_units_are_not_sold_again() ->
 }
 
 #[tokio::test]
-async fn a_start_that_was_cut_off_after_its_commit_writes_nothing_twice() -> anyhow::Result<()> {
+async fn an_interrupted_replay_of_an_old_redis_journal_writes_no_order_twice() -> anyhow::Result<()>
+{
     let site = upgraded("cbd55d1", Servers::Redis).await?;
     let entries = journal(&site).await?;
     for _ in 0..2 {
@@ -101,7 +102,8 @@ async fn a_start_that_was_cut_off_after_its_commit_writes_nothing_twice() -> any
 }
 
 #[tokio::test]
-async fn releasing_the_records_writes_the_journal_first() -> anyhow::Result<()> {
+async fn releasing_resident_records_first_writes_the_orders_of_an_old_journal() -> anyhow::Result<()>
+{
     let site = upgraded("cbd55d1", Servers::Redis).await?;
     assert_eq!(run(&site, &["residents", "release"]).await?.0, Some(0));
     let instance = site.serve(stock(), &[]).await?;
@@ -110,7 +112,8 @@ async fn releasing_the_records_writes_the_journal_first() -> anyhow::Result<()> 
 }
 
 #[tokio::test]
-async fn orders_whose_units_may_be_sold_again_are_listed_and_not_written() -> anyhow::Result<()> {
+async fn old_journal_orders_whose_units_may_be_resold_are_reported_and_not_written()
+-> anyhow::Result<()> {
     // Release 171aedf did not read the journal, and began a new epoch or released the record.
     for is_released in [false, true] {
         let site = upgraded("cbd55d1", Servers::Redis).await?;
@@ -146,7 +149,7 @@ async fn orders_whose_units_may_be_sold_again_are_listed_and_not_written() -> an
 }
 
 #[tokio::test]
-async fn damaged_entries_and_those_that_were_set_apart_are_listed() -> anyhow::Result<()> {
+async fn reconcile_reports_damaged_and_set_aside_entries_of_an_old_journal() -> anyhow::Result<()> {
     let site = upgraded("cbd55d1", Servers::Redis).await?;
     let kept = "product_stock:resident:9:0:kept";
     let diverged = "product_stock:resident:diverged";
@@ -172,8 +175,8 @@ async fn damaged_entries_and_those_that_were_set_apart_are_listed() -> anyhow::R
 }
 
 #[tokio::test]
-async fn a_waiting_count_is_written_only_if_the_record_has_not_changed_since() -> anyhow::Result<()>
-{
+async fn a_stock_reset_in_an_old_journal_is_applied_only_to_an_unchanged_record()
+-> anyhow::Result<()> {
     // The journal leaves 10/0 at version 4, with 17 units. Then it adds one, and counts 40.
     for (version, stock_after, status) in [(4, 40, 0), (3, 18, 1)] {
         let site = upgraded("cbd55d1", Servers::Redis).await?;
@@ -197,7 +200,7 @@ async fn a_waiting_count_is_written_only_if_the_record_has_not_changed_since() -
 }
 
 #[tokio::test]
-async fn the_journal_is_written_while_redis_is_full() -> anyhow::Result<()> {
+async fn an_old_journal_is_written_to_the_database_even_if_redis_is_full() -> anyhow::Result<()> {
     let site = upgraded("cbd55d1", Servers::Redis).await?;
     let redis = site.redis()?;
     redis

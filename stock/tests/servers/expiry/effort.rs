@@ -36,7 +36,7 @@ async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_expired_holds_of_a_record_share_a_transaction() {
+async fn the_expired_holds_of_a_record_are_unlocked_in_one_transaction() {
     own_process!();
     stock::metrics::install();
     let backend = Backend::mariadb().await;
@@ -59,7 +59,7 @@ async fn the_expired_holds_of_a_record_share_a_transaction() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn expired_holds_behind_a_stopped_writer_leave_the_connections_to_orders() {
+async fn hold_expiry_blocked_by_locked_rows_leaves_connections_free_for_orders() {
     let backend = Backend::mariadb().await;
     let keys = make_many(backend.row_lock().as_ref(), 4, 100).await;
     expired_holds(&backend, &keys, 40).await;
@@ -93,7 +93,7 @@ async fn expired_holds_behind_a_stopped_writer_leave_the_connections_to_orders()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_times_the_expired_holds_read_ten_times_the_rows() {
+async fn the_rows_read_by_the_expiry_grow_linearly_with_the_expired_holds() {
     let backend = Backend::own_server().await;
     let rows_read = async || {
         let sql = "SELECT variable_value FROM information_schema.global_status \

@@ -8,7 +8,7 @@ use crate::support::program::Service;
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn passes_on_a_read_only_database_fail_and_the_log_says_why() {
+async fn hold_expiry_on_a_read_only_database_fails_logs_the_cause_and_recovers() {
     let backend = Backend::own_server().await;
     let run = async |sql| backend.server().query("", sql).await.unwrap();
     // Root may write to a read-only server. An ordinary user may not.

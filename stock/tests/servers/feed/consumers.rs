@@ -15,7 +15,7 @@ use crate::support::service::Running;
 
 /// The database is far away, so each read of the log finds new changes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_consumer_gets_its_cursor_during_a_sale() {
+async fn a_new_feed_consumer_gets_its_cursor_during_continuous_writes() {
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
     let running = Running::with(|settings| {
@@ -45,7 +45,7 @@ async fn a_new_consumer_gets_its_cursor_during_a_sale() {
 
 /// Many waiting consumers cost the database as much as one.
 #[tokio::test(flavor = "multi_thread")]
-async fn waiting_consumers_share_their_reads() {
+async fn long_polling_feed_consumers_share_their_database_reads() {
     let server = SqlServer::start().await.unwrap();
     let url = server.url("test");
     let running = Running::with(|settings| {

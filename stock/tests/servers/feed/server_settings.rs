@@ -21,7 +21,7 @@ async fn commit_changes(backend: &Backend, changes: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_skips_numbers_does_not_stop_the_feed() {
+async fn a_server_that_skips_auto_increment_ids_does_not_stall_the_feed() {
     let backend = every_third_number().await;
     let url = backend.url.clone();
     let mut shop = Followed::empty(backend, url).await;
@@ -45,7 +45,7 @@ async fn a_server_that_skips_numbers_does_not_stop_the_feed() {
 
 /// A read-only server may be a replica, which cannot know whether the primary will fill a gap.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_only_database_has_a_feed_and_keeps_its_gaps() {
+async fn the_feed_works_on_a_read_only_database_but_closes_no_gaps() {
     let backend = every_third_number().await;
     // Root may write to a read-only server. An ordinary user may not.
     for sql in [
@@ -76,7 +76,7 @@ async fn rows_read(backend: &Backend) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_cursor_does_not_read_the_log() {
+async fn getting_the_first_feed_cursor_does_not_scan_the_log() {
     let shop = Followed::open(Backend::own_server().await).await;
     commit_changes(&shop.backend, 10_000).await;
     let stored = "SELECT 1 FROM stock_feed WHERE name = 'head' AND numbers = '10002'";
@@ -90,7 +90,7 @@ async fn the_first_cursor_does_not_read_the_log() {
 
 /// The log was written by an older version, or by a program without the service.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_start_on_a_long_log_reads_only_its_last_minute() {
+async fn the_first_start_of_the_feed_does_not_scan_old_log_entries() {
     let backend = Backend::own_server().await;
     let old_entries = "INSERT INTO product_stock_logs (id, stock_id, variant_id, warehouse_id, request_id, position,
             action, quantity, before_stock, before_available, before_locked, before_reserved,

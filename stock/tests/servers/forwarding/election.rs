@@ -9,7 +9,7 @@ use crate::support::shop::{Pair, RECEIVED, SENT, Shop, figure, keep_hot, until_f
 const IS_WRITER: &str = "stock_is_writer";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_with_a_busy_record_go_to_the_one_writer_and_others_stay() {
+async fn only_requests_with_a_busy_record_are_forwarded_to_the_writer() {
     let pair = Pair::open().await;
     let sender = &pair.sender.client;
     let line = |variant| json!({"variant_id": variant, "operation": "lock", "quantity": 1});
@@ -67,7 +67,7 @@ async fn the_writer_keeps_its_lease_while_it_has_work_and_then_releases_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_shops_on_the_same_lock_nodes_each_have_a_writer() {
+async fn two_deployments_on_the_same_lock_nodes_each_elect_their_own_writer() {
     let first = Pair::open().await;
     let second = Pair::in_shop(first.shop.neighbour().await, &[], &[]).await;
     // Both sell a variant 1, whose lease has the same name.
@@ -85,7 +85,7 @@ async fn two_shops_on_the_same_lock_nodes_each_have_a_writer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_that_was_made_from_the_backup_of_another_gets_its_own_writer() {
+async fn a_deployment_cloned_from_a_backup_elects_its_own_writer() {
     let original = Pair::open().await;
     let number = original.shop.fact("shop").await.unwrap();
     let writer = original.shop.writer().await;
@@ -102,7 +102,7 @@ async fn a_shop_that_was_made_from_the_backup_of_another_gets_its_own_writer() {
 
 /// A restore from an older backup loses the rows of the instances too.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_that_loses_its_number_during_a_sale_gets_one_writer_again() {
+async fn a_deployment_that_loses_its_id_during_a_sale_elects_a_writer_again() {
     let pair = Pair::open().await;
     let buyer = keep_hot(&pair.sender.client, 1);
     until_forwarded(&pair.sender.client, 1).await;

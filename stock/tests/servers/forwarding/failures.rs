@@ -8,7 +8,7 @@ use crate::support::backends::migrated;
 use crate::support::shop::{BEGUN, Pair, SENT, Shop, figure, keep_hot, until_forwarded};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_whose_reply_is_lost_is_applied_once_and_only_a_retry_is_replayed() {
+async fn a_forwarded_request_with_a_lost_reply_is_applied_once_and_not_marked_replayed() {
     let pair = Pair::open().await;
     let sender = &pair.sender.client;
     // The sender commits a request itself if a busy machine makes the writer late. Then the test tries another.
@@ -38,7 +38,7 @@ async fn a_request_whose_reply_is_lost_is_applied_once_and_only_a_retry_is_repla
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_shuts_down_forwards_to_its_successor_and_is_not_passed_over() {
+async fn a_writer_that_shuts_down_forwards_to_its_successor_without_errors() {
     let pair = Pair::open().await;
     let buyer = keep_hot(&pair.sender.client, 1);
     until_forwarded(&pair.sender.client, 1).await;
@@ -50,7 +50,7 @@ async fn a_writer_that_shuts_down_forwards_to_its_successor_and_is_not_passed_ov
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_cannot_commit_makes_way_and_fails_no_forwarded_request() {
+async fn a_writer_that_cannot_commit_steps_down_and_fails_no_forwarded_request() {
     let shop = Shop::open().await;
     let to_database = Proxy::start(shop.database.server().addr()).await;
     let database = shop.database.url_through(&to_database);
@@ -78,7 +78,7 @@ async fn a_writer_that_cannot_commit_makes_way_and_fails_no_forwarded_request() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_may_not_check_the_fence_logs_the_denial_and_makes_way() {
+async fn a_writer_without_the_grant_to_check_the_fence_logs_that_and_steps_down() {
     let shop = Shop::on_own_server().await;
     migrated(&shop.database.url()).await;
     let run = async |sql: &str| shop.database.query(sql).await.unwrap();

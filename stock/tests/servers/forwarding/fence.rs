@@ -55,12 +55,12 @@ async fn locked_by_a_late_message(planted_bug: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_that_arrives_after_the_rejection_changes_nothing() {
+async fn a_forwarded_request_that_arrives_after_its_rejection_changes_nothing() {
     assert_eq!(locked_by_a_late_message("").await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sender_that_skips_the_fence_is_caught() {
+async fn the_late_message_test_detects_the_planted_bug_of_a_skipped_fence() {
     assert_eq!(
         locked_by_a_late_message("forwarding-fence-skipped").await,
         107
@@ -68,7 +68,7 @@ async fn a_sender_that_skips_the_fence_is_caught() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fence_that_rises_during_the_transaction_stops_its_commit() {
+async fn a_forwarded_request_is_not_committed_if_the_fence_rises_meanwhile() {
     let pair = Pair::open().await;
     let network = member_of(&pair.shop, &pair.writer).await;
     let gate = pair.shop.gate("late").await;
@@ -87,7 +87,7 @@ async fn a_fence_that_rises_during_the_transaction_stops_its_commit() {
 
 /// The writer cannot respond, so each order at the sender wants to raise the fence first.
 #[tokio::test(flavor = "multi_thread")]
-async fn reads_work_and_one_raise_waits_while_a_backup_locks_the_tables() {
+async fn reads_work_and_only_one_fence_update_waits_while_a_backup_locks_tables() {
     let mut pair = Pair::in_shop(Shop::on_own_server().await, &[], &[]).await;
     let sender = &pair.sender.client;
     let raises = "SELECT COUNT(*) FROM information_schema.processlist

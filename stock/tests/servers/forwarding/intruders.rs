@@ -97,7 +97,7 @@ async fn hold_as(owner: &str, shop: &Shop, number: u64) -> redlock::Guard {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
+async fn neither_api_tokens_nor_stored_instance_data_authorize_forwarding() {
     let shop = Shop::open().await;
     let tokens = [("STOCK_TOKENS", "read:r,order:o,monitor:m,admin:a")];
     let writer = shop.instance(&tokens).await;
@@ -134,7 +134,7 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forged_lease_attracts_no_connection_and_keeps_no_writer_out() {
+async fn a_forged_writer_lease_gets_no_connection_and_blocks_no_election() {
     let trap = OtherProgram::start().await;
     let address = &trap.address;
     let shop = Shop::open().await;
@@ -156,7 +156,7 @@ async fn a_forged_lease_attracts_no_connection_and_keeps_no_writer_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right() {
+async fn an_impostor_at_the_writers_address_gets_no_order_and_no_usable_credential() {
     let shop = Shop::open().await;
     let trap = OtherProgram::start().await;
     let writer = shop.instance(&[("STOCK_ADVERTISE", &trap.address)]).await;

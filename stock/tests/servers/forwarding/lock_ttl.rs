@@ -28,7 +28,7 @@ async fn millis_left(shop: &Shop, name: &str) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn instances_with_the_longest_and_the_shortest_leases_sell_side_by_side() {
+async fn instances_with_the_longest_and_shortest_lock_ttl_sell_side_by_side() {
     let [longest, shortest] = ["60", "2"].map(|seconds| [("STOCK_LOCK_TTL", seconds)]);
     let pair = Pair::in_shop(Shop::open().await, &longest, &shortest).await;
     let shop = &pair.shop;

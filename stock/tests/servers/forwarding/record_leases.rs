@@ -14,7 +14,7 @@ use crate::support::shop::{Pair, SENT, Shop, figure, keep_hot, until_forwarded};
 const LEASE: &str = "lock:product_stock:1:0";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_waits_for_another_program_at_every_instance_and_delays_no_other_record() {
+async fn a_record_lease_held_by_another_program_blocks_only_that_record() {
     let pair = Pair::open().await;
     let [writer, sender] = [&pair.writer.client, &pair.sender.client];
     let _buyers = [keep_hot(writer, 1), keep_hot(sender, 1)];
@@ -38,7 +38,7 @@ async fn a_change_waits_for_another_program_at_every_instance_and_delays_no_othe
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_has_the_token_of_the_record_for_a_forwarded_change() {
+async fn a_forwarded_change_is_logged_with_the_fencing_token_of_its_record() {
     let pair = Pair::open().await;
     let sender = &pair.sender.client;
     let program = locks(&pair.shop.nodes);
@@ -67,7 +67,7 @@ async fn the_log_has_the_token_of_the_record_for_a_forwarded_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
+async fn an_instance_does_not_wait_for_a_record_lease_held_by_another_instance() {
     let shop = Shop::open().await;
     let instances = [
         shop.instance(&[]).await,

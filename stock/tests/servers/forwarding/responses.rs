@@ -181,7 +181,7 @@ async fn sender_and_writer(instances: &[Instance; 2], hot: u64) -> [&Client; 2] 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_response_through_another_instance_equals_the_direct_one() {
+async fn a_forwarded_request_gets_the_same_response_as_a_direct_one() {
     let (lone_shop, shop) = tokio::join!(Shop::open(), Shop::open());
     let alone = lone_shop.instance(&[]).await;
     let instances = [shop.instance(&[]).await, shop.instance(&[]).await];

@@ -81,7 +81,7 @@ async fn an_instance_with_forwarding_off_sells_beside_a_writer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_lock_nodes_an_instance_shares_transactions_and_stores_no_list() {
+async fn without_lock_nodes_an_instance_batches_requests_and_stores_no_node_list() {
     let shop = Shop::open().await;
     let no_nodes = [("REDLOCK_NODES", "")];
     let instance = shop.instance(&no_nodes).await;

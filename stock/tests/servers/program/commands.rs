@@ -10,7 +10,7 @@ use crate::support::program::Service;
 use crate::support::service::READY;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
+async fn resident_orders_survive_a_shutdown_and_reconcile_reports_differences() {
     let folder = TempDir::new().unwrap();
     let redis = RedisServer::start().await.unwrap();
     let (port, database) = (redis.port().to_string(), "sqlite:stock.db");
@@ -142,7 +142,7 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
 
 /// `stock health` finds the instance with the same settings.
 #[tokio::test]
-async fn health_is_asked_where_the_instance_listens() {
+async fn the_health_command_reports_the_state_of_the_instance_at_the_bind_address() {
     let folder = TempDir::new().unwrap();
     let nodes = RedisServer::fleet(1).await.unwrap();
     let url = nodes[0].url();
@@ -206,7 +206,7 @@ async fn health_is_asked_where_the_instance_listens() {
 }
 
 #[tokio::test]
-async fn lock_nodes_are_adopted_by_hand() {
+async fn serve_rejects_changed_lock_nodes_until_locks_adopt_is_run() {
     let folder = TempDir::new().unwrap();
     let nodes = RedisServer::fleet(1).await.unwrap();
     let url = nodes[0].url();
@@ -233,7 +233,7 @@ async fn lock_nodes_are_adopted_by_hand() {
 }
 
 #[tokio::test]
-async fn instances_sell_on_while_the_list_of_lock_nodes_changes() {
+async fn instances_keep_selling_while_the_list_of_lock_nodes_changes() {
     let folder = TempDir::new().unwrap();
     let nodes = RedisServer::fleet(2).await.unwrap();
     let urls = [nodes[0].url(), nodes[1].url()];

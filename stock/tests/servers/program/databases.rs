@@ -32,7 +32,7 @@ async fn errors_of(args: &[&str], settings: &[(&str, &str)]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn texts_keep_their_letters_whatever_the_url_says() {
+async fn unicode_text_is_stored_intact_with_any_charset_in_the_database_url() {
     let backend = Backend::mariadb().await;
     let parameters = [
         "charset=utf8",
@@ -57,7 +57,7 @@ async fn texts_keep_their_letters_whatever_the_url_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_starts_on_a_read_only_server_and_waits_for_writes() {
+async fn an_instance_starts_on_a_read_only_database_and_writes_once_it_is_writable() {
     let backend = Backend::own_server().await;
     let user = "CREATE USER clerk@'%' IDENTIFIED BY 'hush'; GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON *.* TO clerk@'%'";
     backend.by_hand(user).await;
@@ -80,7 +80,7 @@ async fn an_instance_starts_on_a_read_only_server_and_waits_for_writes() {
 
 /// An administrator may write to a read-only server, and would make the replica differ from its primary.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_user_writes_to_a_read_only_host_of_a_list() {
+async fn an_instance_never_writes_to_a_read_only_host_of_a_list_even_as_root() {
     let backend = Backend::own_server().await;
     backend.by_hand("SET GLOBAL read_only = ON").await;
     let closed = Port::draw().unwrap();
@@ -99,7 +99,7 @@ async fn no_user_writes_to_a_read_only_host_of_a_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_product_is_named_and_not_called_too_old() {
+async fn tidb_is_reported_as_unsupported_and_not_as_an_old_mysql() {
     let server = SqlServer::builder().arg("--version=8.0.11-TiDB-v8.5.3");
     let server = server.start().await.unwrap();
     let said = errors_of(&["migrate"], &[("DATABASE_URL", &server.url("test"))]).await;
@@ -119,7 +119,7 @@ async fn without_cluster_mode(shard: &RedisServer) -> Proxy {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cache_in_redis_cluster_at_a_sentinel_or_in_a_sharded_database_is_named() {
+async fn a_cluster_sentinel_or_sharded_redis_as_the_cache_is_reported_as_such() {
     let shard = RedisCluster::single_shard().await.unwrap();
     let sharded = without_cluster_mode(&shard).await;
     let cluster = RedisServer::builder().in_cluster();
@@ -164,7 +164,7 @@ async fn a_cache_in_redis_cluster_at_a_sentinel_or_in_a_sharded_database_is_name
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_is_known_by_its_server_and_not_by_its_address() {
+async fn the_cache_identifies_a_database_by_its_server_and_not_by_its_address() {
     let redis = RedisServer::start().await.unwrap();
     let original = SqlServer::start().await.unwrap();
     let clone = SqlServer::start().await.unwrap();
@@ -180,7 +180,7 @@ async fn a_database_is_known_by_its_server_and_not_by_its_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_without_the_shared_cache_is_warned() {
+async fn an_import_warns_if_it_bypasses_the_shared_cache_of_the_instances() {
     let backend = Backend::mariadb().await;
     let redis = RedisServer::start().await.unwrap();
     let import = [

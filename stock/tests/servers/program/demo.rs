@@ -5,7 +5,7 @@ use testkit::{RedisServer, SqlDatabase};
 use crate::support::demo::{assert_only_the_first_oversold, assert_says, demo, everything};
 
 #[tokio::test]
-async fn five_redis_servers_and_mariadb_sell_everything_once() {
+async fn the_demo_on_five_redis_nodes_and_mariadb_oversells_only_when_unprotected() {
     let (nodes, database) = tokio::join!(RedisServer::fleet(5), SqlDatabase::shared());
     let (nodes, database) = (nodes.unwrap(), database.unwrap());
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
@@ -20,7 +20,7 @@ async fn five_redis_servers_and_mariadb_sell_everything_once() {
 }
 
 #[tokio::test]
-async fn lock_nodes_that_are_down_are_named_before_the_sale() {
+async fn the_demo_reports_lock_nodes_that_are_down_and_fails_without_a_quorum() {
     let nodes = RedisServer::fleet(2).await.unwrap();
     let (down, up) = (
         "redis://127.0.0.1:1",

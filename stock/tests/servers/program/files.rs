@@ -20,7 +20,7 @@ fn shop_with_redis(backend: &Backend, redis: &RedisServer, repository: &str) -> 
 }
 
 #[tokio::test]
-async fn a_stock_take_during_a_sale_reaches_the_shared_cache() {
+async fn a_stock_count_imported_during_a_sale_updates_the_shared_cache() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -30,7 +30,7 @@ async fn a_stock_take_during_a_sale_reaches_the_shared_cache() {
 }
 
 #[tokio::test]
-async fn a_stock_take_during_a_sale_reaches_resident_records() {
+async fn a_stock_count_imported_during_a_sale_updates_resident_records() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -40,7 +40,7 @@ async fn a_stock_take_during_a_sale_reaches_resident_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_delivery_during_a_sale_adds_each_unit_once_despite_kills_and_a_second_import() {
+async fn a_delivery_import_that_is_killed_and_rerun_during_a_sale_adds_units_once() {
     let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::start());
     let redis = redis.unwrap();
     let shop = shop_with_redis(&backend, &redis, "redlock");
@@ -48,7 +48,7 @@ async fn a_delivery_during_a_sale_adds_each_unit_once_despite_kills_and_a_second
 }
 
 #[tokio::test]
-async fn a_delivery_reaches_caches_and_resident_records() {
+async fn an_imported_delivery_updates_caches_and_resident_records() {
     for repository in ["redlock", "resident"] {
         let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::start());
         let redis = redis.unwrap();
@@ -66,7 +66,7 @@ async fn a_delivery_reaches_caches_and_resident_records() {
 }
 
 #[tokio::test]
-async fn a_resident_record_is_refused_without_the_settings_of_its_instances() {
+async fn an_import_without_the_redis_settings_rejects_rows_of_resident_records() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -92,7 +92,7 @@ async fn a_resident_record_is_refused_without_the_settings_of_its_instances() {
 }
 
 #[tokio::test]
-async fn a_new_product_and_a_shortage_reach_caches_and_resident_records() {
+async fn an_imported_product_id_or_shortage_updates_caches_and_resident_records() {
     for repository in ["redlock", "resident"] {
         let backend = Backend::mariadb().await;
         let redis = RedisServer::start().await.unwrap();
@@ -120,7 +120,7 @@ async fn a_new_product_and_a_shortage_reach_caches_and_resident_records() {
 }
 
 #[tokio::test]
-async fn a_shipment_between_reading_and_writing_refuses_only_its_row() {
+async fn an_import_rejects_only_the_row_changed_by_a_concurrent_shipment() {
     let backend = Backend::mariadb().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,variant_id,stock\nA,1,10\nB,2,10\n").await;
@@ -142,7 +142,7 @@ async fn a_shipment_between_reading_and_writing_refuses_only_its_row() {
 }
 
 #[tokio::test]
-async fn a_shipment_between_reading_and_writing_does_not_keep_a_variant_from_its_sku() {
+async fn an_import_assigns_a_sku_to_a_variant_despite_a_concurrent_shipment() {
     let backend = Backend::mariadb().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("variant_id,stock\n1,10\n2,10\n").await;
@@ -169,7 +169,7 @@ async fn a_shipment_between_reading_and_writing_does_not_keep_a_variant_from_its
 }
 
 #[tokio::test]
-async fn an_old_sheet_does_not_raise_shipped_records_silently() {
+async fn importing_an_old_file_warns_before_it_restores_shipped_units() {
     let backend = Backend::mariadb().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     files::an_old_sheet_does_not_raise_shipped_records_silently(&shop).await;
@@ -202,7 +202,7 @@ async fn behind(
 }
 
 #[tokio::test]
-async fn an_order_between_reading_and_removing_keeps_its_units() {
+async fn an_import_that_zeroes_a_record_keeps_the_units_of_a_concurrent_order() {
     let backend = Backend::mariadb().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,variant_id,stock\nA,1,10\nB,2,10\n").await;
@@ -212,7 +212,7 @@ async fn an_order_between_reading_and_removing_keeps_its_units() {
 }
 
 #[tokio::test]
-async fn an_order_between_reading_and_writing_may_hold_more_than_the_quantity() {
+async fn an_import_applies_its_below_committed_rule_to_a_concurrent_order() {
     for (rule, start, cause, stock) in [
         ("refuse", "refused: line 2", "--below-committed zero", 10),
         ("zero", "warning: line 2", "orders hold more of `A`", 3),
@@ -228,7 +228,7 @@ async fn an_order_between_reading_and_writing_may_hold_more_than_the_quantity() 
 }
 
 #[tokio::test]
-async fn a_cart_that_ends_between_reading_and_removing_leaves_the_counted_units() {
+async fn an_import_sets_the_counted_stock_if_a_cart_expires_concurrently() {
     let backend = Backend::mariadb().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,stock\nA,10\nB,10\n").await;
@@ -242,7 +242,7 @@ async fn a_cart_that_ends_between_reading_and_removing_leaves_the_counted_units(
 }
 
 #[tokio::test]
-async fn an_import_warns_if_the_caches_cannot_be_told() {
+async fn an_import_warns_if_the_redis_of_the_cache_is_unreachable() {
     let unused = Port::draw().unwrap();
     let port = unused.number().to_string();
     let shop = Shop::with(&[("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)]);

@@ -12,7 +12,7 @@ use crate::support::secrets::{PART, assert_hidden, encoded, password};
 
 /// Checks all kinds of answers and all log lines, also after the database and the lock nodes were stopped.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
+async fn no_response_and_no_log_line_of_the_service_shows_a_secret() {
     let (password, token) = (password(), password().trim().to_owned());
     let (backend, nodes, redis) = tokio::join!(
         Backend::own_server(),
@@ -154,7 +154,7 @@ async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
 
 /// Such a server repeats the login in its answer.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_that_does_not_know_the_login_shows_no_password() {
+async fn a_redis_error_that_echoes_the_login_does_not_leak_the_password() {
     let redis = RedisServer::builder()
         .arg("--rename-command")
         .arg("HELLO")

@@ -7,7 +7,7 @@ use crate::support::program::Service;
 
 /// The service warns loudly of a database that answers commits before they are on disk, and not of a durable one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_forgets_is_told_at_the_start() {
+async fn the_service_warns_at_startup_if_database_commits_are_not_durable() {
     for (setting, is_forgetful) in [(1, false), (2, true)] {
         let arg = format!("--innodb-flush-log-at-trx-commit={setting}");
         let backend = Backend::on(SqlServer::builder().arg(arg).start().await.unwrap()).await;
@@ -31,7 +31,7 @@ async fn a_database_that_forgets_is_told_at_the_start() {
 
 /// The same for the binary log, which replicas and restores need.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_binary_log_that_is_written_later_is_told() {
+async fn an_unsynced_binary_log_causes_a_durability_warning() {
     let builder = SqlServer::builder().arg("--log-bin").arg("--sync-binlog=0");
     let backend = Backend::on(builder.start().await.unwrap()).await;
     let settings = backend.store.durability_warnings().await.unwrap();
@@ -39,7 +39,7 @@ async fn a_binary_log_that_is_written_later_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_not_supported_is_named_at_the_start() {
+async fn the_service_warns_at_startup_about_an_unsupported_mysql_version() {
     let builder = SqlServer::builder().arg("--version=8.0.15");
     let server = builder.start().await.unwrap();
     let url = server.url("test");

@@ -100,11 +100,11 @@ pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn instances_sell_out_on_mariadb() {
+async fn concurrent_instances_sell_each_unit_exactly_once_on_mariadb() {
     instances_sell_out(&Backend::mariadb().await, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn instances_sell_out_beside_row_locks_on_mariadb() {
+async fn redlock_and_row_lock_instances_together_sell_each_unit_once_on_mariadb() {
     instances_sell_out(&Backend::mariadb().await, true).await;
 }

@@ -17,7 +17,7 @@ use crate::support::records::{self, lock};
 const CLIENTS: usize = 32;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_comes_together_is_committed_together() {
+async fn concurrent_requests_are_combined_into_few_transactions() {
     own_process!();
     stock::metrics::install();
     let backend = Backend::mariadb().await;
@@ -193,14 +193,14 @@ async fn buy(repository: &dyn StockRepository, keys: &[StockKey], puts_back: boo
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn instances_of_both_kinds_come_and_go_on_mariadb() {
+async fn restarting_redlock_and_row_lock_instances_never_oversell_on_mariadb() {
     instances_of_both_kinds_come_and_go(&Backend::mariadb().await).await;
 }
 
 /// Buyers of a sold-out article lock its row one after another, and change nothing. So the row looks like that of a
 /// stopped writer: it is never free, and its version stays the same. Their queue is longer than the first wait of 300 ms.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_gets_its_turn_among_writers_that_change_nothing() {
+async fn a_request_is_not_starved_by_transactions_that_lock_its_row_and_roll_back() {
     own_process!();
     stock::metrics::install();
     let backend = Backend::mariadb().await;

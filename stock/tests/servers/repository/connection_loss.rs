@@ -92,12 +92,12 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_lock_answers_hold() {
+async fn row_lock_responses_match_the_database_despite_connection_resets() {
     answers_hold(Writers::Queue, |store| Arc::new(RowLock::new(store))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redlock_answers_hold() {
+async fn redlock_responses_match_the_database_despite_connection_resets() {
     answers_hold(Writers::HoldLeases, |store| {
         Arc::new(Redlocked::new(store, sim_locks()))
     })

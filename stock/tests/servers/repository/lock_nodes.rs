@@ -15,7 +15,7 @@ use crate::support::own_process::own_process;
 use crate::support::records;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_go_on_without_a_quorum_and_take_leases_again_with_one() {
+async fn changes_continue_without_a_quorum_and_take_leases_again_when_it_returns() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
     let repository = Redlocked::new(backend.leased.clone(), locks(&nodes));
@@ -39,7 +39,7 @@ async fn changes_go_on_without_a_quorum_and_take_leases_again_with_one() {
 /// A backup delays the log entry for longer than the lease. The nodes are down, so the lease is neither renewed
 /// nor replaced.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
+async fn a_change_whose_lease_expired_before_commit_is_logged_without_a_fencing_token() {
     own_process!();
     stock::metrics::install();
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::mariadb());
@@ -82,7 +82,7 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_lock_outlives_its_operation() {
+async fn no_lease_stays_on_the_lock_nodes_after_an_applied_or_rejected_change() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
     // With so long a ttl, only a release can remove a key in time.

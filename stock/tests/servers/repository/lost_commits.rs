@@ -71,7 +71,7 @@ impl Apart {
 
 /// The answer to COMMIT is lost, and another writer has one of the rows locked. Any other row shows the outcome.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_locked_row_does_not_hide_the_outcome() {
+async fn the_outcome_of_a_lost_commit_reply_is_found_despite_a_locked_row() {
     own_process!();
     let apart = Apart::new(Backend::mariadb().await, REDLOCK).await;
     let mut keys = [
@@ -104,7 +104,7 @@ async fn a_locked_row_does_not_hide_the_outcome() {
 /// A transaction is rolled back at COMMIT. Before its instance looks for the outcome, another instance carries out one
 /// of its requests, and writes the same log entries. With a single thread, both requests share the transaction.
 #[tokio::test]
-async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_others() {
+async fn a_retry_on_another_instance_does_not_make_a_lost_batch_look_committed() {
     own_process!();
     let apart = Apart::new(Backend::mariadb().await, REDLOCK).await;
     let mut keys = Vec::new();
@@ -147,7 +147,7 @@ async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_othe
 /// InnoDB shows a commit to other sessions a moment before it is on disk. So the answer to a repeated request waits for
 /// another commit, which reaches the disk later.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeat_is_answered_after_a_commit_of_its_own() {
+async fn a_retry_commits_before_responding_so_that_the_original_is_durable() {
     let backend = Backend::own_server().await;
     for repository in [backend.row_lock(), backend.redlocked(&sim_locks())] {
         let key = records::make(repository.as_ref(), 10).await;

@@ -27,14 +27,14 @@ async fn repeats_roll_back_hardly_any_transaction(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_repeats_requests_does_not_undo_the_work_for_others() {
+async fn retries_rarely_roll_back_a_transaction_shared_with_other_requests() {
     let backend = Backend::mariadb().await;
     let repository = backend.redlocked(&sim_locks());
     repeats_roll_back_hardly_any_transaction(&backend, repository.as_ref()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeat_under_row_locks_takes_one_transaction() {
+async fn retries_under_row_locks_rarely_roll_back_a_transaction() {
     let backend = Backend::mariadb().await;
     repeats_roll_back_hardly_any_transaction(&backend, backend.row_lock().as_ref()).await;
 }

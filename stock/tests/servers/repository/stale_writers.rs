@@ -47,7 +47,7 @@ pub(crate) async fn the_older_comes_between(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_older_holder_between_reading_and_writing_is_turned_away() {
+async fn a_stale_lease_holder_cannot_write_between_the_new_holders_read_and_write() {
     the_older_comes_between(&Backend::mariadb().await, None)
         .await
         .unwrap();

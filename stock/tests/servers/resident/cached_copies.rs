@@ -13,13 +13,13 @@ use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, lock};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_of_a_resident_record_is_not_older_than_the_database() {
+async fn a_cached_copy_of_a_resident_record_is_updated_after_each_database_write() {
     check(0).await;
 }
 
 /// Messages between instances use a channel for each database of Redis.
 #[tokio::test(flavor = "multi_thread")]
-async fn copies_are_kept_up_to_date_in_every_database_of_redis() {
+async fn cached_copies_of_resident_records_are_updated_in_a_nonzero_redis_db() {
     check(1).await;
 }
 

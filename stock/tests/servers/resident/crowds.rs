@@ -18,7 +18,7 @@ async fn script_calls(redis: &RedisServer) -> u64 {
 }
 
 #[tokio::test]
-async fn a_crowd_shares_calls_and_each_order_sees_those_before_it() {
+async fn concurrent_resident_orders_share_redis_calls_and_are_applied_in_sequence() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 1_000).await;
@@ -36,7 +36,7 @@ async fn a_crowd_shares_calls_and_each_order_sees_those_before_it() {
 }
 
 #[tokio::test]
-async fn baskets_in_one_call_get_all_their_units_or_none() {
+async fn baskets_that_share_a_redis_call_each_get_all_their_units_or_none() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let plenty = records::make(&resident, 1_000).await;
@@ -58,7 +58,7 @@ async fn baskets_in_one_call_get_all_their_units_or_none() {
 }
 
 #[tokio::test]
-async fn twins_in_one_call_are_placed_once() {
+async fn duplicate_orders_that_share_a_redis_call_are_applied_once() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 100).await;
@@ -72,7 +72,7 @@ async fn twins_in_one_call_are_placed_once() {
 }
 
 #[tokio::test]
-async fn a_sold_out_record_still_knows_repeats_and_sells_new_units_once() {
+async fn a_sold_out_resident_record_replays_retries_and_sells_new_units_once() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 1).await;
@@ -96,7 +96,7 @@ async fn a_sold_out_record_still_knows_repeats_and_sells_new_units_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rush_that_does_not_wait_for_the_log_sells_what_there_is() {
+async fn concurrent_buyers_buy_each_unit_of_a_resident_record_exactly_once() {
     rush_without_waiting(&Backend::sqlite().await).await;
     rush_without_waiting(&Backend::mariadb().await).await;
 }

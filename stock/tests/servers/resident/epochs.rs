@@ -16,7 +16,7 @@ use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
 
 /// The load of a record was rolled back, and reaches Redis late. Nothing may be sold from it.
 #[tokio::test(flavor = "multi_thread")]
-async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
+async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
     own_process!();
     let (backend, redis, nodes) = (
         Backend::mariadb().await,
@@ -62,7 +62,7 @@ async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
 /// Two instances get the first orders of a record at the same time. A second load would begin while the first epoch
 /// still takes orders, and their units would be sold again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
+async fn a_record_just_loaded_into_redis_by_another_instance_is_not_loaded_again() {
     let (backend, redis, nodes) = (
         Backend::sqlite().await,
         RedisServer::start().await.unwrap(),
@@ -103,7 +103,7 @@ async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
 /// The sync task has read an order, and hangs. Redis loses the order, and sells its units to another buyer. The lost
 /// order must not be written.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
+async fn an_order_that_redis_lost_is_not_written_after_its_record_is_reloaded() {
     own_process!();
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let (writer, seller) = (
@@ -143,7 +143,7 @@ async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
 
 /// A load that was rolled back has replaced the hash, and with it the count of pending units.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_writes_orders_that_redis_does_not_count() {
+async fn releasing_a_resident_record_writes_orders_missing_from_its_pending_count() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 10).await;
@@ -169,7 +169,7 @@ async fn a_release_writes_orders_that_redis_does_not_count() {
 
 /// A load ends with a conflict, as if another instance had loaded the record first.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_goes_on_after_a_conflict_with_another_load() {
+async fn a_resident_read_succeeds_after_its_load_into_redis_meets_a_conflict() {
     own_process!();
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open(&backend, &redis, &sim_locks()).await;
@@ -183,7 +183,7 @@ async fn a_read_goes_on_after_a_conflict_with_another_load() {
 
 /// Many orders of one record wait to be written. A new record need not wait for them.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_without_orders_waits_for_no_other() {
+async fn a_new_resident_record_does_not_wait_for_the_queued_orders_of_others() {
     own_process!();
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open(&backend, &redis, &sim_locks()).await;
@@ -208,7 +208,7 @@ async fn a_record_without_orders_waits_for_no_other() {
 
 /// An instance that has never sold a record, and writes no orders, must wait for those of another instance.
 #[tokio::test(flavor = "multi_thread")]
-async fn logs_and_holds_have_the_orders_of_other_instances() {
+async fn after_a_write_back_logs_and_holds_show_other_instances_resident_orders() {
     let (backend, redis, nodes) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),

@@ -31,7 +31,7 @@ async fn until_said(service: &Service, words: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_and_a_failover_are_logged_and_a_new_connection_is_not() {
+async fn redis_replicas_and_a_failover_are_logged_but_a_reconnect_is_not() {
     let primary = RedisServer::start().await.unwrap();
     let replica = RedisServer::start().await.unwrap();
     let proxy = Proxy::start(primary.addr()).await;
@@ -67,7 +67,7 @@ async fn replicas_and_a_failover_are_logged_and_a_new_connection_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_port_of_a_sentinel_is_named() {
+async fn opening_resident_mode_on_a_sentinel_fails_and_the_error_names_sentinel() {
     let port = Port::draw().unwrap();
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("sentinel.conf");

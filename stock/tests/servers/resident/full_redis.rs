@@ -20,7 +20,7 @@ async fn limit(redis: &RedisServer, bytes: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_redis_drains_and_readiness_says_that_it_is_full() {
+async fn a_full_redis_degrades_readiness_and_its_queued_orders_are_still_written() {
     let redis = RedisServer::start().await.unwrap();
     let running = serve_lagging(&redis).await;
     let client = &running.client;
@@ -53,7 +53,7 @@ async fn a_full_redis_drains_and_readiness_says_that_it_is_full() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_redis_that_is_also_the_lock_node_drains() {
+async fn queued_orders_are_written_even_if_the_full_redis_is_also_the_lock_node() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let locks = Redlock::builder()
         .nodes([redis.url()])

@@ -67,7 +67,7 @@ async fn sell(resident: &Resident, key: StockKey, units: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_that_no_request_needs_wait() {
+async fn with_a_long_lag_resident_orders_stay_in_redis_until_needed_or_closed() {
     let place = Place::new().await;
     let resident = place.open(LONG, 1_000).await;
     let key = records::make(resident.as_ref(), 1_000).await;
@@ -94,7 +94,7 @@ async fn orders_that_no_request_needs_wait() {
 
 /// No instance keeps the lease of the sync task while it is idle.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_instance_writes_the_orders_that_a_request_needs() {
+async fn any_instance_can_write_queued_resident_orders_to_the_database_on_demand() {
     let place = Place::new().await;
     let (first, second) = (place.open(LONG, 1_000).await, place.open(LONG, 1_000).await);
     let key = records::make(first.as_ref(), 10).await;
@@ -109,7 +109,7 @@ async fn any_instance_writes_the_orders_that_a_request_needs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_of_what_may_wait_is_too_much() {
+async fn resident_orders_are_written_once_the_backlog_is_half_full() {
     let place = Place::new().await;
     let resident = place.open(LONG, 20).await;
     let key = records::make(resident.as_ref(), 100).await;
@@ -120,7 +120,7 @@ async fn half_of_what_may_wait_is_too_much() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_waits_longer_than_it_may() {
+async fn a_resident_order_is_written_to_the_database_after_the_configured_lag() {
     let place = Place::new().await;
     let resident = place.open(Duration::from_millis(300), 1_000).await;
     let key = records::make(resident.as_ref(), 100).await;

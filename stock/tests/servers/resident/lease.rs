@@ -15,7 +15,7 @@ pub(crate) async fn is_free(locks: &Redlock) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sync_task_that_is_stopped_has_released_its_lease() {
+async fn closing_the_resident_repository_releases_the_lease_of_its_sync_task() {
     let (backend, redis, nodes) = (
         Backend::sqlite().await,
         RedisServer::start().await.unwrap(),

@@ -65,7 +65,7 @@ impl Scene {
 type Outcome = Result<stock::unit_of_work::Answer, stock::error::RepositoryError>;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_that_was_lost_is_found_out() {
+async fn an_order_whose_redis_reply_is_lost_succeeds_and_is_applied_once() {
     let scene = Scene::new(Backend::sqlite().await, PATIENCE).await;
     let request = scene.request();
     let asked = scene.unanswered(&request).await;
@@ -84,7 +84,7 @@ async fn an_answer_that_was_lost_is_found_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_found_out_is_unknown() {
+async fn an_order_fails_with_outcome_unknown_if_redis_never_replies() {
     let scene = Scene::new(Backend::sqlite().await, Duration::from_secs(1)).await;
     let request = scene.request();
     let error = scene.unanswered(&request).await.await.unwrap().unwrap_err();
@@ -114,7 +114,7 @@ async fn what_cannot_be_found_out_is_unknown() {
 
 /// The answer of Redis is lost, and the database does not answer either.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_is_away_does_not_make_it_a_refusal() {
+async fn a_lost_redis_reply_with_the_database_down_gives_outcome_unknown() {
     let scene = Scene::new(Backend::own_server().await, Duration::from_secs(1)).await;
     let asked = scene.unanswered(&scene.request()).await;
     scene.backend.server().kill().await.unwrap();
@@ -126,7 +126,7 @@ async fn a_database_that_is_away_does_not_make_it_a_refusal() {
 
 /// Nothing was sent, so nothing is unknown.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_that_is_gone_is_a_refusal() {
+async fn an_order_fails_with_resident_unavailable_while_redis_is_down() {
     let scene = Scene::new(Backend::sqlite().await, Duration::from_millis(300)).await;
     scene.redis.kill().await.unwrap();
     // By then, the client has noticed the end of its connection.
@@ -137,7 +137,7 @@ async fn a_redis_that_is_gone_is_a_refusal() {
 
 /// Each request tries for its whole time, but the server gets few logins.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_with_a_new_password_gets_few_logins() {
+async fn after_a_redis_password_change_orders_fail_without_a_reconnect_storm() {
     let scene = Scene::new(Backend::sqlite().await, Duration::from_secs(1)).await;
     let early = redis::Client::open(scene.redis.url()).unwrap();
     let mut early = early.get_multiplexed_async_connection().await.unwrap();

@@ -31,7 +31,7 @@ async fn mark_left(redis: &RedisServer, key: StockKey) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_waits_for_its_lock_after_a_release_that_took_too_long() {
+async fn a_queued_order_can_be_paid_after_releasing_its_resident_record_timed_out() {
     let backend = Backend::sqlite().await;
     let redis = RedisServer::start().await.unwrap();
     let resident = open_lagging(&backend, &redis).await;
@@ -52,7 +52,7 @@ async fn a_payment_waits_for_its_lock_after_a_release_that_took_too_long() {
 
 /// If an instance dies during a release, its mark expires together with the count of pending units.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_waits_for_its_lock_although_the_count_is_gone() {
+async fn a_queued_order_can_be_paid_after_redis_lost_the_pending_count() {
     let backend = Backend::sqlite().await;
     let redis = RedisServer::start().await.unwrap();
     let resident = open_lagging(&backend, &redis).await;
@@ -65,7 +65,7 @@ async fn a_payment_waits_for_its_lock_although_the_count_is_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_a_record_that_is_not_resident_waits_for_no_orders() {
+async fn changing_a_non_resident_record_does_not_wait_for_orders_queued_in_redis() {
     let backend = Backend::sqlite().await;
     let redis = RedisServer::start().await.unwrap();
     let resident = open_lagging(&backend, &redis).await;
@@ -77,7 +77,7 @@ async fn a_change_of_a_record_that_is_not_resident_waits_for_no_orders() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_records_of_a_request_stay_marked_until_it_ends() {
+async fn a_stock_take_keeps_all_its_records_blocked_in_redis_until_it_ends() {
     let backend = Backend::sqlite().await;
     let redis = RedisServer::start().await.unwrap();
     let resident = open_lagging(&backend, &redis).await;
@@ -109,7 +109,7 @@ async fn all_records_of_a_request_stay_marked_until_it_ends() {
 
 /// The database is so far away that a release of one record after another would outlast a mark.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stock_take_of_many_records_succeeds_during_a_sale() {
+async fn a_stock_take_of_many_resident_records_succeeds_during_a_sale() {
     let mut backend = Backend::mariadb().await;
     let redis = RedisServer::start().await.unwrap();
     let locks = sim_locks();

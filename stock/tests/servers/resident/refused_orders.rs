@@ -11,7 +11,7 @@ use crate::support::records::{self, lock};
 use crate::support::resident::{ORDERS, open, sync_kept_out};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_does_not_fit_a_row_changed_by_hand_is_kept() {
+async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_continue() {
     own_process!();
     let (backend, redis) = (
         Backend::mariadb().await,
@@ -75,7 +75,7 @@ async fn an_order_that_does_not_fit_a_row_changed_by_hand_is_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_entry_that_cannot_be_read_is_kept() {
+async fn an_unreadable_entry_of_the_order_stream_is_set_aside_and_others_continue() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;

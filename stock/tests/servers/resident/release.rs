@@ -15,7 +15,7 @@ use crate::support::resident::{hash, open};
 
 /// Other repositories refuse a resident record, and say how to release it. After that, all of them can change it.
 #[tokio::test(flavor = "multi_thread")]
-async fn others_refuse_a_resident_record_until_it_is_released() {
+async fn other_repositories_reject_changes_to_a_resident_record_until_its_release() {
     for backend in [Backend::sqlite().await, Backend::mariadb().await] {
         let redis = RedisServer::start().await.unwrap();
         let resident = open(&backend, &redis, &sim_locks()).await;
@@ -54,7 +54,7 @@ async fn others_refuse_a_resident_record_until_it_is_released() {
 
 /// The record is released again and again while two instances sell it. No order is lost or carried out twice.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_may_move_while_it_is_sold() {
+async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -99,7 +99,7 @@ async fn a_record_may_move_while_it_is_sold() {
 
 /// A stock-take and mixed baskets release a record while two instances sell it.
 #[tokio::test(flavor = "multi_thread")]
-async fn records_are_counted_and_mixed_while_they_are_sold() {
+async fn stock_takes_and_mixed_batches_during_a_sale_lose_no_resident_order() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),

@@ -28,7 +28,7 @@ async fn locked(resident: &Resident, key: StockKey) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_with_the_id_of_a_delivery_is_a_conflict_and_the_last_unit_is_sold_once() {
+async fn a_resident_order_with_the_id_of_a_delivery_is_a_conflict_and_takes_no_unit() {
     let redis = RedisServer::start().await.unwrap();
     let running = serve_lagging(&redis).await;
     let client = &running.client;
@@ -43,7 +43,7 @@ async fn an_order_with_the_id_of_a_delivery_is_a_conflict_and_the_last_unit_is_s
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_is_compared_with_requests_that_redis_has_never_seen() {
+async fn a_resident_order_is_checked_against_request_ids_only_the_database_has() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 10).await;
@@ -58,7 +58,7 @@ async fn an_order_is_compared_with_requests_that_redis_has_never_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_with_the_id_of_a_waiting_order_is_a_conflict() {
+async fn a_request_with_the_id_of_an_order_queued_in_redis_is_a_conflict() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let sold = records::make(&resident, 10).await;
@@ -77,7 +77,7 @@ async fn a_request_with_the_id_of_a_waiting_order_is_a_conflict() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_id_of_a_refused_request_can_be_used_for_an_order() {
+async fn the_id_of_a_rejected_request_can_be_used_for_a_resident_order() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 10).await;
@@ -90,7 +90,7 @@ async fn the_id_of_a_refused_request_can_be_used_for_an_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_concurrent_requests_with_one_id_exactly_one_is_carried_out() {
+async fn exactly_one_of_several_concurrent_requests_with_one_id_is_applied() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -124,7 +124,7 @@ async fn of_concurrent_requests_with_one_id_exactly_one_is_carried_out() {
 
 /// An instance with row locks does not ask Redis for ids.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_waiting_order_keeps_its_units_if_another_repository_takes_its_id() {
+async fn a_queued_order_keeps_its_units_if_a_row_lock_instance_reuses_its_id() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let sold = records::make(&resident, 1).await;
@@ -142,7 +142,7 @@ async fn a_waiting_order_keeps_its_units_if_another_repository_takes_its_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_answer_to_an_order_that_waits_in_redis_can_be_asked_for() {
+async fn an_order_still_queued_in_redis_can_be_looked_up_by_its_request_id() {
     let redis = RedisServer::start().await.unwrap();
     let running = serve_lagging(&redis).await;
     let client = &running.client;

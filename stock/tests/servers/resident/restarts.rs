@@ -15,7 +15,7 @@ use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
 /// Written orders stay. The others are lost, and their units are sold again. Redis sells only units that the database
 /// has.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_empty_redis_costs_the_orders_that_were_not_written() {
+async fn a_redis_restart_without_data_loses_only_the_unwritten_resident_orders() {
     own_process!();
     let (backend, redis) = (
         Backend::mariadb().await,
@@ -49,7 +49,7 @@ async fn an_empty_redis_costs_the_orders_that_were_not_written() {
 
 /// No order is lost, although the record is loaded again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_with_its_data_costs_nothing() {
+async fn a_redis_restart_with_its_data_loses_no_resident_order() {
     own_process!();
     let backend = Backend::mariadb().await;
     let redis = RedisServer::builder()
@@ -141,7 +141,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
 
 /// The server runs empty for a while, and then gets its files back.
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_orders_are_written_first_when_the_old_files_are_restored() {
+async fn orders_lost_by_redis_are_written_first_when_its_old_files_are_restored() {
     for is_released in [false, true] {
         let backend = Backend::sqlite().await;
         let redis = RedisServer::builder()

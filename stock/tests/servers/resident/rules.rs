@@ -152,7 +152,7 @@ impl Side<'_> {
 }
 
 #[test]
-fn resident_records_follow_the_same_rules() {
+fn resident_and_row_lock_repositories_respond_alike_to_random_requests() {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

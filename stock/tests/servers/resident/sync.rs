@@ -14,7 +14,7 @@ use crate::support::resident::{ORDERS, hash, open, sync_kept_out};
 /// The sync task dies after the database got an order, and before Redis knows it. The next task must not write it
 /// again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sync_task_that_ends_too_early_writes_nothing_twice() {
+async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
     own_process!();
     for backend in [Backend::sqlite().await, Backend::mariadb().await] {
         let (redis, nodes) = (RedisServer::start().await.unwrap(), sim_nodes());
@@ -62,7 +62,7 @@ async fn a_sync_task_that_ends_too_early_writes_nothing_twice() {
 /// A repeated request gets its first answer from every instance, and another request with its id is a conflict. If
 /// Redis has forgotten the id, the database recognises it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_is_known_wherever_it_is() {
+async fn a_retried_resident_order_is_applied_once_even_if_redis_forgot_its_id() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -115,7 +115,7 @@ async fn a_request_is_known_wherever_it_is() {
 /// An instance dies after it has changed the database, and before Redis knows it. Another instance can still sell these
 /// units.
 #[tokio::test(flavor = "multi_thread")]
-async fn units_that_redis_does_not_know_of_are_sold() {
+async fn units_freed_in_the_database_are_sold_even_if_redis_missed_the_change() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
@@ -161,7 +161,7 @@ async fn units_that_redis_does_not_know_of_are_sold() {
 
 /// Finds values that were changed by hand in Redis or in the database.
 #[tokio::test(flavor = "multi_thread")]
-async fn reconcile_finds_what_was_planted() {
+async fn reconcile_detects_values_changed_by_hand_in_redis_or_the_database() {
     own_process!();
     let (backend, redis) = (
         Backend::mariadb().await,
@@ -222,7 +222,7 @@ async fn reconcile_finds_what_was_planted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_are_written_although_the_user_may_not_publish() {
+async fn resident_orders_are_written_even_if_the_redis_user_may_not_publish() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let no_channels = ["ACL", "SETUSER", "default", "resetchannels"];
     redis.command(&no_channels).await.unwrap();
@@ -234,7 +234,7 @@ async fn orders_are_written_although_the_user_may_not_publish() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_that_evicts_is_refused() {
+async fn resident_mode_rejects_a_redis_with_an_eviction_policy() {
     let backend = Backend::sqlite().await;
     let evicting = RedisServer::builder().arg("--maxmemory").arg("100mb");
     let redis = evicting
@@ -257,7 +257,7 @@ async fn a_redis_that_evicts_is_refused() {
 
 /// Only a limited number of orders may wait, and closing writes them.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_stream_is_overloaded_and_closing_empties_it() {
+async fn a_full_backlog_rejects_orders_as_overloaded_and_is_written_on_close() {
     own_process!();
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let config = ResidentConfig {

@@ -20,7 +20,7 @@ async fn is_resident(backend: &Backend, key: StockKey) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_waits_for_the_lock_that_only_redis_has() {
+async fn an_order_still_queued_in_redis_can_be_paid_and_its_record_stays_resident() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let (key, order) = (make(&resident, 10).await, fresh_order());
@@ -36,7 +36,7 @@ async fn a_payment_waits_for_the_lock_that_only_redis_has() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_that_the_stream_cannot_carry_end_the_residence() {
+async fn a_request_that_redis_cannot_queue_moves_its_record_back_to_the_database() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let [key, other] = make_in_warehouses(&resident, [100, 100]).await;

@@ -9,7 +9,7 @@ use crate::support::records::{self, lock};
 use crate::support::resident::open_lagging;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_with_a_wrong_redis_db_is_refused_without_force() {
+async fn residents_release_with_the_wrong_redis_db_fails_unless_forced() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let (kept, lost) = (

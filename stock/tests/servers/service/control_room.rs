@@ -17,7 +17,7 @@ async fn until_available(client: &Client, units: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_known_levels_are_shown_while_the_database_hangs() {
+async fn the_control_room_shows_the_last_known_levels_while_the_database_hangs() {
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
     let service = Service::start(&[("DATABASE_URL", &url)]).await;
@@ -31,7 +31,7 @@ async fn the_last_known_levels_are_shown_while_the_database_hangs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_that_only_redis_has_are_shown() {
+async fn the_control_room_levels_include_orders_still_queued_in_redis() {
     let redis = RedisServer::start().await.unwrap();
     let running = serve_lagging(&redis).await;
     let client = &running.client;

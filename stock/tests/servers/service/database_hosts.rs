@@ -122,7 +122,7 @@ async fn a_primary_that_rejects_an_instance_does_not_count_as_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_without_requests_reports_the_state_of_its_database() {
+async fn an_idle_instance_keeps_its_database_gauges_up_to_date() {
     let server = server().await;
     let service = serve(&[&server]).await;
     until_gauge(&service, WRITABLE, 1).await;
@@ -136,7 +136,7 @@ async fn a_shop_without_requests_reports_the_state_of_its_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_idle_instance_makes_no_further_trial_commit_for_its_checks_and_probes() {
+async fn health_checks_of_an_idle_instance_make_at_most_one_trial_commit_a_minute() {
     let server = server().await;
     let count =
         "CREATE TABLE trials (number BIGINT); CREATE TRIGGER counted AFTER UPDATE ON stock_facts
@@ -170,7 +170,7 @@ async fn an_idle_instance_makes_no_further_trial_commit_for_its_checks_and_probe
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_host_of_a_list_has_a_gauge() {
+async fn each_database_host_of_a_list_has_its_own_up_gauge() {
     let (first, second) = tokio::join!(server(), server());
     let service = serve(&[&first, &second]).await;
     // Both take writes, so the instance uses neither.
@@ -187,7 +187,7 @@ async fn each_host_of_a_list_has_a_gauge() {
 
 /// A group's new primary holds each read of a table until it has applied its backlog.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_is_up_although_the_check_cannot_read_its_log() {
+async fn a_database_host_is_used_even_if_its_health_check_hangs_reading_the_log() {
     let server = server().await;
     let swallow = |_, bytes: &mut Vec<u8>| {
         let query = b"request_id FROM product_stock_logs ORDER BY id DESC";
@@ -204,7 +204,7 @@ async fn a_host_is_up_although_the_check_cannot_read_its_log() {
 
 /// The address is 127.0.0.1 in the notation of IPv6, because containers often lack `::1`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_may_be_an_ipv6_address() {
+async fn a_database_host_may_be_an_ipv6_address() {
     let server = server().await;
     let host = format!("[::ffff:7f00:1]:{}", server.port());
     for (variant, hosts) in [(1, host.clone()), (2, format!("{host},{host}"))] {

@@ -61,7 +61,7 @@ impl Certificates {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renewed_authority_and_client_certificate_need_no_restart() {
+async fn a_renewed_database_ca_and_client_certificate_need_no_instance_restart() {
     let certificates = Certificates::new();
     let server = certificates.server().await;
     let host = server.addr().to_string();

@@ -20,7 +20,7 @@ pub(crate) async fn start_with_nodes(nodes: &[RedisServer], restart_guard: &str)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_it_takes_no_leases() {
+async fn an_instance_that_loses_its_lock_quorum_stays_ready_but_reports_degraded() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
     assert_eq!(client.until_readyz_contains(READY).await.ok()["quorum"], 2);
@@ -57,7 +57,7 @@ async fn contention_on_one_lock_node_of_three_does_not_look_like_a_quorum() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_sells_while_its_nodes_are_in_quarantine_and_says_for_how_long() {
+async fn an_instance_sells_while_lock_nodes_are_quarantined_and_reports_the_wait() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let Running { client, .. } = &start_with_nodes(&nodes, "3600").await;
     let degraded = client.until_readyz_contains("enough will vote in").await;
@@ -68,7 +68,7 @@ async fn an_instance_sells_while_its_nodes_are_in_quarantine_and_says_for_how_lo
 
 /// The nodes answer, and refuse every lock.
 #[tokio::test(flavor = "multi_thread")]
-async fn lock_nodes_without_memory_do_not_look_healthy() {
+async fn readiness_is_degraded_while_most_lock_nodes_are_out_of_memory() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let limit_memory = async |bytes| {
         for node in &nodes[..2] {
@@ -94,7 +94,7 @@ async fn lock_nodes_without_memory_do_not_look_healthy() {
 
 /// Readiness needs no token, so it shows no addresses and no errors.
 #[tokio::test(flavor = "multi_thread")]
-async fn readiness_names_parts_and_states_and_nothing_else() {
+async fn readiness_shows_component_states_but_no_addresses_or_error_texts() {
     let server = SqlServer::start().await.unwrap();
     let nodes = RedisServer::fleet(1).await.unwrap();
     let (database, node) = (server.url("test"), nodes[0].url());

@@ -9,7 +9,7 @@ use testkit::{RedisServer, SqlDatabase};
 use crate::support::service::{Client, config, open};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_instances_sell_everything_once_and_know_each_others_requests() {
+async fn two_instances_sell_each_unit_once_and_replay_each_others_requests() {
     let (nodes, database) = tokio::join!(RedisServer::fleet(3), SqlDatabase::shared());
     let (nodes, database) = (nodes.unwrap(), database.unwrap());
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
@@ -57,7 +57,7 @@ async fn two_instances_sell_everything_once_and_know_each_others_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leases_are_released_on_the_nodes() {
+async fn a_graceful_shutdown_leaves_no_lease_on_the_lock_nodes() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     let folder = tempfile::tempdir().unwrap();

@@ -57,7 +57,7 @@ async fn assert_waited_for(instance: &Instance, longest: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_basket_names_the_article_whose_row_was_locked() {
+async fn the_log_line_of_a_slow_order_names_the_sku_whose_row_was_locked() {
     let shop = Shop::open().await;
     let instance = instance(&shop, &[]).await;
     let store = open(&shop.database.url()).await.unwrap();
@@ -98,7 +98,7 @@ async fn a_slow_order_is_logged_when_its_client_gives_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_filter_of_the_manual_shows_a_rejected_order() {
+async fn the_documented_rust_log_filter_logs_a_rejected_order() {
     let manual = include_str!("../../../docs/monitoring.md");
     let (_, rest) = manual.split_once("`RUST_LOG=").unwrap();
     let (filter, _) = rest.split_once('`').unwrap();

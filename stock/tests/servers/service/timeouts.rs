@@ -28,7 +28,7 @@ async fn on_rows_of(server: &SqlServer, request_timeout: Duration) -> (Client, i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_takes_too_long_is_unknown_and_goes_on() {
+async fn a_change_that_times_out_gets_outcome_unknown_and_still_completes() {
     let server = SqlServer::start().await.unwrap();
     let (client, _running) = on_rows_of(&server, Duration::from_secs(3)).await;
     server.pause().await.unwrap();
@@ -48,7 +48,7 @@ async fn what_takes_too_long_is_unknown_and_goes_on() {
 
 /// A slow read has changed nothing, so its failure is definite.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_look_that_takes_too_long_is_given_up() {
+async fn a_read_that_takes_too_long_fails_with_503_timeout() {
     let server = SqlServer::start().await.unwrap();
     let (client, _running) = on_rows_of(&server, Duration::from_secs(3)).await;
     server.pause().await.unwrap();
@@ -63,7 +63,7 @@ async fn a_look_that_takes_too_long_is_given_up() {
 /// Another client holds the lock. The refusal comes before the timeout of the request, which would
 /// answer `outcome_unknown`. Nothing changes when the lock is free later.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_timed_out_is_never_carried_out() {
+async fn a_request_that_timed_out_waiting_for_a_lease_is_not_applied_later() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
     let (key, urls) = (

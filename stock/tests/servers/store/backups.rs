@@ -13,7 +13,7 @@ use crate::support::records;
 /// A backup locks all tables for longer than the timeout. The client gets the answer that nothing has changed, and this
 /// must stay true.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_that_was_refused_during_a_backup_does_not_appear_later() {
+async fn a_record_whose_creation_failed_during_a_backup_does_not_appear_later() {
     let backend = Backend::own_server().await;
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
     backup.execute("FLUSH TABLES WITH READ LOCK").await.unwrap();
@@ -35,7 +35,7 @@ async fn a_record_that_was_refused_during_a_backup_does_not_appear_later() {
 
 /// The connection breaks while the server carries out the COMMIT of a new record.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_that_may_have_been_made_is_called_unknown() {
+async fn creating_a_record_gives_outcome_unknown_if_the_connection_breaks_at_commit() {
     let backend = Backend::own_server().await;
     let (proxy, url) = backend.proxy().await;
     let store = store::open(&url.parse().unwrap()).await.unwrap();

@@ -9,7 +9,7 @@ use testkit::{Delivery, Direction, Proxy, SqlDatabase};
 use crate::support::program::Service;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn quotes_and_backslashes_reach_the_server_without_escapes() {
+async fn quotes_and_backslashes_reach_the_database_without_json_escapes() {
     let database = SqlDatabase::shared().await.unwrap();
     let sent = Arc::new(Mutex::new(Vec::new()));
     let kept = sent.clone();

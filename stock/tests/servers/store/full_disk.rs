@@ -29,11 +29,11 @@ async fn fills_up_on_mariadb(over: impl Fn(&Backend) -> Arc<dyn StockRepository>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_lock_on_a_full_mariadb() {
+async fn a_full_mariadb_keeps_exactly_the_confirmed_changes_under_row_locks() {
     fills_up_on_mariadb(Backend::row_lock).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redlock_on_a_full_mariadb() {
+async fn a_full_mariadb_keeps_exactly_the_confirmed_changes_under_redlock() {
     fills_up_on_mariadb(|backend| backend.redlocked(&sim_locks())).await;
 }

@@ -7,7 +7,7 @@ use crate::support::backends::{Backend, leased, open, sim_locks};
 use crate::support::records::{self, fresh_key, lock, quantity};
 
 #[tokio::test]
-async fn a_read_only_server_is_told_from_a_broken_one() {
+async fn creating_a_record_on_a_read_only_database_fails_with_store_read_only() {
     let backend = Backend::own_server().await;
     // Root may write to a read-only server. An ordinary user may not.
     for sql in [
@@ -30,7 +30,7 @@ async fn a_read_only_server_is_told_from_a_broken_one() {
 
 /// A server becomes read-only during a sale.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_turns_read_only_is_named() {
+async fn changes_fail_with_store_read_only_once_the_database_turns_read_only() {
     let backend = Backend::own_server().await;
     for sql in [
         "CREATE USER clerk@'%' IDENTIFIED BY 'hush'",

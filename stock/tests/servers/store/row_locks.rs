@@ -10,7 +10,7 @@ use crate::support::records::{self, fresh_key, make, quantity};
 
 /// A paused writer keeps its row locked. Other writers get a conflict after some time.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_that_is_held_for_long_is_a_conflict() {
+async fn waiting_too_long_for_a_row_lock_fails_with_a_conflict() {
     let backend = Backend::mariadb().await;
     let key = make(backend.row_lock().as_ref(), 10).await;
     let mut holder = backend.store.begin().await.unwrap();
@@ -60,7 +60,7 @@ async fn the_rest_of_a_transaction_that_the_server_has_rolled_back_never_commits
 /// With MySQL's default isolation, reading a missing record would lock the gap around its key, and block all new
 /// records there.
 #[tokio::test(flavor = "multi_thread")]
-async fn looking_for_a_missing_record_locks_nothing() {
+async fn locking_a_missing_record_does_not_block_its_creation() {
     let backend = Backend::mariadb().await;
     let key = fresh_key();
     let mut looking = backend.store.begin().await.unwrap();
@@ -77,7 +77,7 @@ async fn looking_for_a_missing_record_locks_nothing() {
 
 /// By default servers also lock the gaps between rows, so other clients cannot create records there.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_for_a_record_that_is_not_there_delays_no_new_record() {
+async fn locking_a_missing_record_does_not_block_creating_another_record() {
     let backend = Backend::mariadb().await;
     let mut open = backend.store.begin().await.unwrap();
     assert_eq!(open.lock_rows(&[records::fresh_key()]).await.unwrap(), []);
@@ -95,7 +95,7 @@ async fn a_request_for_a_record_that_is_not_there_delays_no_new_record() {
 
 /// Rows that another writer has locked are left out, and the others are returned at once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_locked_row_does_not_block_the_others() {
+async fn a_locked_row_does_not_block_other_rows() {
     check_skipping(&Backend::mariadb().await).await;
 }
 

@@ -9,7 +9,7 @@ use crate::support::backends::{Backend, open};
 use crate::support::records::{self, fresh_key, lock, make};
 
 #[tokio::test]
-async fn a_schema_that_needs_a_newer_version_is_refused() {
+async fn migrating_fails_on_a_schema_that_needs_a_newer_program_version() {
     let backend = Backend::mariadb().await;
 
     let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, \
@@ -21,7 +21,7 @@ async fn a_schema_that_needs_a_newer_version_is_refused() {
 
 /// A long transaction, such as a backup, keeps the table from being changed.
 #[tokio::test]
-async fn a_migration_that_the_server_has_refused_is_made_at_the_next_start() {
+async fn a_migration_blocked_by_a_long_transaction_succeeds_on_the_next_attempt() {
     let backend = Backend::mariadb().await;
     backend
         .by_hand("ALTER TABLE stock_holds DROP COLUMN lapsed")
@@ -72,7 +72,7 @@ async fn a_table_of_another_program_is_not_taken_for_a_migration_that_was_cut_of
 }
 
 #[tokio::test]
-async fn the_tables_refuse_levels_that_cannot_be() {
+async fn check_constraints_reject_inconsistent_stock_levels() {
     let backend = Backend::mariadb().await;
 
     let key = make(backend.row_lock().as_ref(), 10).await;
@@ -107,7 +107,7 @@ async fn two_processes_that_start_at_once_migrate_once() {
 }
 
 #[tokio::test]
-async fn a_database_without_tables_is_told_from_one_that_is_down() {
+async fn reading_a_database_without_tables_fails_with_a_missing_table_error() {
     let database = SqlDatabase::shared().await.unwrap();
     let store = open(&database.url()).await.unwrap();
     let error = store.read(fresh_key()).await.unwrap_err();
@@ -116,7 +116,7 @@ async fn a_database_without_tables_is_told_from_one_that_is_down() {
 
 /// A database is dropped during a sale. Old and new connections get the same error.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_was_dropped_is_named() {
+async fn a_dropped_database_is_reported_as_a_schema_error_or_as_missing() {
     let backend = Backend::mariadb().await;
     let (repositories, key) = (
         backend.both_repositories(),

@@ -24,7 +24,7 @@ pub(crate) async fn both(url: &str) -> [Arc<dyn StockRepository>; 2] {
 /// Every session sets the variables that it needs. Otherwise changes would be answered and lost, for example with
 /// `autocommit=0`.
 #[tokio::test(flavor = "multi_thread")]
-async fn answered_changes_survive_with_any_defaults_of_the_server() {
+async fn confirmed_changes_survive_a_database_restart_with_unusual_server_defaults() {
     let backend = Backend::own_server().await;
     for setting in [
         "autocommit = 0",
@@ -83,7 +83,7 @@ async fn answered_changes_survive_with_any_defaults_of_the_server() {
 
 /// With `unique_checks = 0` a server does not look for duplicates in those parts of an index that are not in its memory.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_request_is_recognised_with_any_defaults_of_the_server() {
+async fn a_retry_is_recognised_even_if_the_server_disables_unique_checks() {
     let builder = SqlServer::builder()
         .arg("--innodb-buffer-pool-size=8M")
         .arg("--loose-innodb-change-buffering=all");
@@ -121,7 +121,7 @@ async fn a_repeated_request_is_recognised_with_any_defaults_of_the_server() {
 
 /// A statement may take a second, and the row is locked for longer.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_statement_that_takes_too_long_is_tried_again_later() {
+async fn exceeding_max_statement_time_is_reported_as_a_store_conflict() {
     let backend = Backend::own_server().await;
     backend
         .server()
@@ -141,7 +141,7 @@ async fn a_statement_that_takes_too_long_is_tried_again_later() {
 
 /// InnoDB refuses all writes of these transactions with `binlog_format=STATEMENT`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_binary_log_of_statements_is_avoided_or_named_at_the_start() {
+async fn binlog_format_statement_is_overridden_or_reported_at_startup() {
     let server = SqlServer::builder()
         .arg("--log-bin=binlog")
         .arg("--binlog-format=STATEMENT")
@@ -176,7 +176,7 @@ async fn a_binary_log_of_statements_is_avoided_or_named_at_the_start() {
 
 /// In a URL, these characters would need percent-encoding.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_may_have_any_characters_in_a_variable_of_its_own() {
+async fn the_database_password_variable_needs_no_percent_encoding() {
     let backend = Backend::own_server().await;
     let password = "a/b?c#d%25@e:f";
     backend
@@ -206,7 +206,7 @@ async fn a_password_may_have_any_characters_in_a_variable_of_its_own() {
 
 /// A server that is too old is refused at once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_too_old_is_named() {
+async fn a_database_server_that_is_too_old_is_rejected_with_its_version() {
     let server = SqlServer::builder()
         .arg("--version=10.5.29-MariaDB")
         .start()

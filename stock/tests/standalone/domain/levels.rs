@@ -46,7 +46,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_096))]
 
     #[test]
-    fn an_operation_is_refused_exactly_when_the_table_says_so(
+    fn a_stock_operation_is_rejected_exactly_when_its_precondition_fails(
         before in levels(), operation in operation(), units in figure(),
     ) {
         let code = before.apply(operation, quantity(units)).err().map(|error| error.code().name());
@@ -54,7 +54,7 @@ proptest! {
     }
 
     #[test]
-    fn the_parts_always_add_up_within_bounds(
+    fn available_locked_and_reserved_always_sum_to_a_stock_within_the_limit(
         before in levels(), operation in operation(), units in figure(),
     ) {
         if let Ok(after) = before.apply(operation, quantity(units)) {
@@ -65,7 +65,7 @@ proptest! {
     }
 
     #[test]
-    fn only_receiving_shipping_and_counting_change_what_is_on_hand(
+    fn only_add_deduct_and_reset_change_the_total_stock(
         before in levels(), operation in operation(), units in figure(),
     ) {
         if let Ok(after) = before.apply(operation, quantity(units)) {
@@ -80,7 +80,7 @@ proptest! {
     }
 
     #[test]
-    fn units_move_between_the_two_levels_of_the_table(
+    fn each_operation_moves_its_quantity_between_the_expected_stock_levels(
         before in levels(), operation in operation(), units in figure(),
     ) {
         if let Ok(after) = before.apply(operation, quantity(units)) {
@@ -105,7 +105,7 @@ proptest! {
     }
 
     #[test]
-    fn what_one_operation_does_its_opposite_undoes(before in levels(), units in figure()) {
+    fn opposite_stock_operations_restore_the_original_levels(before in levels(), units in figure()) {
         for (there, back) in [
             (Operation::Lock, Operation::Unlock),
             (Operation::Unlock, Operation::Lock),
@@ -124,7 +124,7 @@ proptest! {
     }
 
     #[test]
-    fn a_refusal_carries_the_figures_it_was_made_from(
+    fn the_error_of_a_rejected_operation_has_the_actual_levels_and_quantity(
         before in levels(), operation in operation(), units in figure(),
     ) {
         let Err(error) = before.apply(operation, quantity(units)) else { return Ok(()) };
@@ -147,7 +147,7 @@ proptest! {
     }
 
     #[test]
-    fn figures_that_do_not_add_up_are_no_levels(
+    fn stock_levels_that_do_not_sum_to_the_total_are_rejected(
         stock in figure(), available in figure(), locked in figure(), reserved in figure(),
     ) {
         let read = StockLevels::from_figures(stock, available, locked, reserved);
@@ -157,7 +157,7 @@ proptest! {
 }
 
 #[test]
-fn figures_too_large_to_add_are_refused_without_wrapping_around() {
+fn stock_levels_that_overflow_are_rejected_without_wrapping_around() {
     assert!(StockLevels::from_figures(1, u64::MAX, 1, 1).is_none());
     assert_eq!(
         StockLevels::new(u64::MAX, u64::MAX, 2).unwrap_err().code(),

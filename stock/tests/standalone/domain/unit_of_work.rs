@@ -142,7 +142,7 @@ fn changes() -> impl Strategy<Value = Vec<Change>> {
 proptest! {
     /// One transaction for each request, or for all of them: answers and levels are the same.
     #[test]
-    fn levels_are_the_sum_of_the_log(requests in proptest::collection::vec(changes(), 1..40), at_once in 1..10_usize) {
+    fn combined_and_separate_requests_give_the_same_levels_and_match_the_log(requests in proptest::collection::vec(changes(), 1..40), at_once in 1..10_usize) {
         let requests: Vec<_> = requests.into_iter().map(Request::batch).collect();
         let (mut one_by_one, mut combined) = (Shelf::new(), Shelf::new());
         for requests in requests.chunks(at_once) {
@@ -172,7 +172,7 @@ proptest! {
 }
 
 #[test]
-fn a_request_that_comes_twice_in_one_batch_is_carried_out_once() {
+fn a_request_that_comes_twice_in_one_transaction_is_applied_once() {
     let mut work = Shelf::new().unit_of_work();
     let request = Request::batch(vec![
         change(0, Operation::Lock, 10),
@@ -188,7 +188,7 @@ fn a_request_that_comes_twice_in_one_batch_is_carried_out_once() {
 }
 
 #[test]
-fn what_is_written_is_sorted_by_record() {
+fn a_unit_of_work_sorts_its_rows_log_entries_and_holds_by_record() {
     let mut work = Shelf::new().unit_of_work();
     for number in [2, 0, 1, 0] {
         let lock = change(number, Operation::Lock, 1).order(order(9 - number));
@@ -217,7 +217,7 @@ fn what_is_written_is_sorted_by_record() {
 }
 
 #[test]
-fn a_resident_row_is_refused() {
+fn a_unit_of_work_rejects_a_change_to_a_resident_record() {
     let mut work = UnitOfWork::default();
     work.put_row(
         StockRow {
@@ -233,7 +233,7 @@ fn a_resident_row_is_refused() {
 }
 
 #[test]
-fn an_entry_under_the_id_of_a_pruned_request_is_not_taken_for_all_of_it() {
+fn retrying_a_request_whose_log_entries_are_partly_pruned_is_a_conflict() {
     let request = Request::batch(vec![
         change(0, Operation::Add, 1),
         change(1, Operation::Add, 1),
@@ -250,7 +250,7 @@ fn an_entry_under_the_id_of_a_pruned_request_is_not_taken_for_all_of_it() {
 }
 
 #[test]
-fn thousands_of_requests_fit_on_it() {
+fn one_unit_of_work_applies_twenty_thousand_requests() {
     let mut work = UnitOfWork::default();
     (0..100).for_each(|number| work.put_row(row(number, 1_000_000), None));
     let requests: Vec<_> = (0..20_000)

@@ -14,7 +14,7 @@ fn closed_pipe() -> PipeWriter {
 }
 
 #[tokio::test]
-async fn commands_do_their_work_quietly_on_a_closed_pipe() {
+async fn commands_succeed_without_messages_if_standard_output_is_closed() {
     let folder = TempDir::new().unwrap();
     for args in [
         &["--help"][..],
@@ -37,7 +37,7 @@ async fn commands_do_their_work_quietly_on_a_closed_pipe() {
 }
 
 #[tokio::test]
-async fn a_failure_keeps_its_status_if_standard_error_is_closed() {
+async fn a_failed_command_keeps_its_exit_status_if_standard_error_is_closed() {
     let folder = TempDir::new().unwrap();
     for (args, status) in [
         (&["restore", "missing.db"][..], 1),
@@ -52,7 +52,7 @@ async fn a_failure_keeps_its_status_if_standard_error_is_closed() {
 }
 
 #[tokio::test]
-async fn the_service_and_its_probe_work_with_closed_outputs() {
+async fn stock_serve_and_stock_health_work_with_stdout_and_stderr_closed() {
     let folder = TempDir::new().unwrap();
     let port = Port::draw().unwrap();
     let address = port.addr().to_string();
@@ -73,7 +73,7 @@ async fn the_service_and_its_probe_work_with_closed_outputs() {
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn a_full_disk_under_the_output_is_an_error() {
+async fn a_command_exits_with_1_if_its_output_goes_to_a_full_disk() {
     let folder = TempDir::new().unwrap();
     let full = std::fs::File::options().write(true).open("/dev/full");
     let mut command = command(&folder, &["config"]);

@@ -10,7 +10,7 @@ use crate::support::program::{STOCK, Service};
 use crate::support::service::Client;
 
 #[tokio::test]
-async fn either_signal_ends_it_well_and_what_was_answered_is_there() {
+async fn sigterm_and_sigint_stop_the_service_cleanly_and_confirmed_changes_persist() {
     let folder = TempDir::new().unwrap();
     for (round, signal) in [(1, Signal::TERM), (2, Signal::INT)] {
         let program = Service::start_in(&folder, &[]).await;
@@ -37,7 +37,7 @@ async fn either_signal_ends_it_well_and_what_was_answered_is_there() {
 }
 
 #[tokio::test]
-async fn config_shows_every_value_its_source_and_no_secret() {
+async fn stock_config_shows_each_setting_with_its_source_and_hides_secrets() {
     let folder = TempDir::new().unwrap();
     let variables = [
         ("DATABASE_URL", "mysql://me:hush@h/d"),
@@ -94,7 +94,7 @@ async fn config_shows_every_value_its_source_and_no_secret() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_served_is_named() {
+async fn stock_serve_fails_on_unusable_settings_and_reports_the_cause() {
     let (folder, free_port) = (TempDir::new().unwrap(), [("STOCK_BIND", "127.0.0.1:0")]);
     for (args, variables, status, parts) in [
         (
@@ -234,7 +234,7 @@ async fn help_shows_only_the_settings_that_a_command_uses() {
 }
 
 #[tokio::test]
-async fn health_speaks_tls_and_trusts_the_instances_own_certificate_only() {
+async fn stock_health_uses_tls_and_trusts_only_the_configured_certificate() {
     let folder = TempDir::new().unwrap();
     for name in ["own", "other"] {
         let made = rcgen::generate_simple_self_signed(["stock.example".to_owned()]).unwrap();
@@ -265,7 +265,7 @@ async fn health_speaks_tls_and_trusts_the_instances_own_certificate_only() {
 
 /// 0: success. 1: failure. 2: invalid settings. `bad_values…` and other tests check them in detail.
 #[tokio::test]
-async fn exit_statuses_are_those_that_the_help_tells() {
+async fn commands_exit_with_0_on_success_1_on_failure_and_2_on_bad_usage() {
     let folder = TempDir::new().unwrap();
     let help = run(&folder, &["--help"], &[]).await;
     let help = String::from_utf8_lossy(&help.stdout).into_owned();
@@ -324,7 +324,7 @@ async fn exit_statuses_are_those_that_the_help_tells() {
 }
 
 #[tokio::test]
-async fn log_lines_are_json_where_that_is_wanted() {
+async fn the_json_log_has_the_status_and_error_code_of_a_request() {
     let folder = TempDir::new().unwrap();
     let mut command = StockServer::command(STOCK);
     command.args(["--log-format", "json"]).current_dir(&folder);

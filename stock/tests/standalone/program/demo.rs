@@ -13,7 +13,7 @@ async fn get(url: &str) -> Value {
 }
 
 #[tokio::test]
-async fn the_sale_goes_on_while_lock_nodes_and_the_writer_fail() {
+async fn the_demo_keeps_selling_while_lock_nodes_and_the_writer_are_killed() {
     let playing = Playing::with(&["--stock", "20000"], &[]);
     let url = playing.says("Control room: ").await + "/v1/room";
     playing.says("the writer, was killed").await;
@@ -29,7 +29,7 @@ async fn the_sale_goes_on_while_lock_nodes_and_the_writer_fail() {
 }
 
 #[tokio::test]
-async fn articles_sell_out_one_after_another_and_bots_meet_the_limit() {
+async fn the_demo_sells_out_articles_in_turn_and_enforces_the_purchase_limit() {
     let playing = Playing::with(&["--stock", "1000"], &[]);
     playing.says("SNEAKER-GREEN: ").await;
     let output = playing.end().await;
@@ -44,7 +44,7 @@ async fn articles_sell_out_one_after_another_and_bots_meet_the_limit() {
 }
 
 #[tokio::test]
-async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
+async fn the_demo_resumes_selling_after_all_instances_are_killed_and_one_restarts() {
     let playing = Playing::with(&["--stock", "1000"], &[]);
     let url = playing.says("Control room: ").await + "/v1/room";
     let state = async || get(&url).await["demo"].clone();
@@ -77,7 +77,7 @@ async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
 }
 
 #[tokio::test]
-async fn locked_units_that_no_buyer_knows_of_fail_the_demo() {
+async fn the_demo_fails_if_it_finds_locked_units_that_belong_to_no_buyer() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("sqlite:{}/stock.db", folder.path().display());
     let args = ["--buyers", "3", "--stock", "1000000"];
@@ -97,7 +97,7 @@ async fn locked_units_that_no_buyer_knows_of_fail_the_demo() {
 }
 
 #[tokio::test]
-async fn row_locks_keep_from_overselling_too() {
+async fn the_demo_does_not_oversell_with_row_locks() {
     let args = ["--seconds", "5", "--buyers", "16", "--stock", "500"];
     let output = demo(&[&args[..], &["--repository", "row-lock"]].concat(), &[]).await;
     assert_only_the_first_oversold(&output);
@@ -106,7 +106,7 @@ async fn row_locks_keep_from_overselling_too() {
 
 /// If visitors stop lock nodes, they stay stopped, and nothing is oversold.
 #[tokio::test]
-async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again() {
+async fn the_demo_keeps_selling_while_a_majority_of_lock_nodes_is_frozen() {
     let (playing, client) = (Playing::start(), http_client());
     let url = playing.says("Control room: ").await;
     let page = client.get(&url).send().await.unwrap().text().await.unwrap();
@@ -157,7 +157,7 @@ async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again
 }
 
 #[tokio::test]
-async fn the_demo_listens_where_it_is_told_and_then_asks_for_the_token() {
+async fn the_demo_listens_on_the_bind_address_and_requires_the_configured_token() {
     let port = testkit::Port::draw().unwrap();
     let address = format!("127.0.0.1:{}", port.number());
     let token = "sixteen-characters";
@@ -174,7 +174,7 @@ async fn the_demo_listens_where_it_is_told_and_then_asks_for_the_token() {
 }
 
 #[tokio::test]
-async fn ctrl_c_before_the_protected_sale_is_no_success() {
+async fn the_demo_exits_with_1_if_interrupted_before_the_protected_sale() {
     let playing = Playing::start();
     playing.says("First unprotected").await;
     let output = playing.end().await;
@@ -183,7 +183,7 @@ async fn ctrl_c_before_the_protected_sale_is_no_success() {
 }
 
 #[tokio::test]
-async fn bad_values_are_refused_with_what_is_allowed() {
+async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
     for (args, variables, parts) in [
         (
             &["--buyers", "0"][..],
@@ -250,7 +250,7 @@ async fn bad_values_are_refused_with_what_is_allowed() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_down_is_named_with_the_cause() {
+async fn the_demo_reports_an_unreachable_database_with_its_url_and_the_cause() {
     let variables = [("DATABASE_URL", "mysql://me:hush@127.0.0.1:1/stock")];
     let output = demo(&["--repository", "row-lock"], &variables).await;
     let message = String::from_utf8_lossy(&output.stderr);

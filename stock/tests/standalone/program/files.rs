@@ -22,7 +22,7 @@ use crate::support::command::command;
 use crate::support::files::{Shop, counted, levels};
 
 #[tokio::test]
-async fn a_german_spreadsheet_comes_through_standard_input() {
+async fn a_german_windows_1252_spreadsheet_is_imported_from_standard_input() {
     let shop = Shop::sqlite();
     let flags = "import - --apply --encoding windows-1252 --warehouse 3 \
         --column sku=Artikel --column quantity=Bestand";
@@ -35,7 +35,7 @@ async fn a_german_spreadsheet_comes_through_standard_input() {
 }
 
 #[tokio::test]
-async fn a_dry_run_says_what_would_change_and_changes_nothing() {
+async fn an_import_dry_run_lists_the_planned_changes_and_applies_none() {
     let shop = Shop::sqlite();
     let said = shop.import("sku,stock\nA,1\n", &[]).await;
     said.is(0, "line 2: create `A` in warehouse 0 with 1");
@@ -54,7 +54,7 @@ async fn a_dry_run_says_what_would_change_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn one_invalid_row_stops_all_unless_it_is_skipped() {
+async fn an_invalid_row_stops_the_whole_import_unless_skip_invalid_is_set() {
     let shop = Shop::sqlite();
     let valid: String = (0..1_000).map(|row| format!("{row}-A,1\n")).collect();
     let file = format!("sku,stock\n{valid}B,10.55\nC,many\n");
@@ -79,7 +79,7 @@ async fn one_invalid_row_stops_all_unless_it_is_skipped() {
 }
 
 #[tokio::test]
-async fn warehouses_without_a_number_are_listed() {
+async fn an_import_lists_the_warehouse_names_that_need_a_number() {
     let file = "sku,location,stock\nA,north,1.5\nB,Berlin Ost,1\nC,north,1\n";
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(1, "0 to create, 0 to reset, 0 unchanged, 3 invalid")
@@ -90,7 +90,7 @@ async fn warehouses_without_a_number_are_listed() {
 }
 
 #[tokio::test]
-async fn named_warehouses_need_their_column() {
+async fn an_import_with_warehouse_names_fails_without_a_warehouse_column() {
     let flags = ["--warehouse", "Berlin=1"];
     let said = Shop::sqlite()
         .import("sku,Lager,stock\nA,Berlin,1\n", &flags)
@@ -99,7 +99,7 @@ async fn named_warehouses_need_their_column() {
 }
 
 #[tokio::test]
-async fn rows_that_repeat_a_record_must_agree() {
+async fn an_import_rejects_rows_that_disagree_about_the_same_record() {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,stock\nOLD,7,1\n").await;
     let file = "sku,variant_id,warehouse,stock\nA,,0,1\nA,,0,1\nB,,0,1\nB,,0,2\nOLD,,0,3\n,7,0,4\n\
@@ -128,7 +128,7 @@ async fn rows_that_repeat_a_record_must_agree() {
 }
 
 #[tokio::test]
-async fn rows_that_contradict_the_database_or_have_open_orders_are_invalid() {
+async fn an_import_rejects_rows_that_contradict_the_database_or_have_committed_units() {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,product_id,stock\n007,1,5,1\n")
         .await;
@@ -155,7 +155,7 @@ async fn rows_that_contradict_the_database_or_have_open_orders_are_invalid() {
 }
 
 #[tokio::test]
-async fn new_skus_and_ids_that_look_damaged_get_a_warning() {
+async fn an_import_warns_about_new_skus_and_ids_that_look_damaged() {
     let shop = Shop::sqlite();
     shop.apply("sku,stock\n007,1\nTee,1\n").await;
     let file =
@@ -170,7 +170,7 @@ async fn new_skus_and_ids_that_look_damaged_get_a_warning() {
 }
 
 #[tokio::test]
-async fn a_file_gives_skus_to_variants_that_have_none() {
+async fn an_import_assigns_skus_to_variants_that_have_none() {
     let shop = Shop::sqlite();
     shop.apply("variant_id,warehouse,stock\n1,0,4\n2,1,5\n")
         .await;
@@ -215,7 +215,7 @@ async fn a_stock_take_that_is_imported_twice_writes_once() {
 }
 
 #[tokio::test]
-async fn a_stock_take_during_a_sale_refuses_shipped_articles_without_redis() {
+async fn a_stock_take_import_rejects_articles_shipped_since_the_export_without_redis() {
     files::a_stock_take_during_a_sale(&Shop::sqlite(), Duration::ZERO).await;
 }
 
@@ -278,7 +278,7 @@ async fn an_interrupted_import_says_where_to_continue() {
 }
 
 #[tokio::test]
-async fn a_count_under_another_header_does_not_bring_shipped_units_back() {
+async fn a_stock_take_with_a_renamed_count_column_does_not_restore_shipped_units() {
     let shop = Shop::sqlite();
     shop.apply("sku,stock\nA,10\nB,10\n").await;
     let file = counted(&shop.export().await, &[("A", 10), ("B", 9)]).replace("counted", "Gezählt");
@@ -303,7 +303,7 @@ async fn a_count_under_another_header_does_not_bring_shipped_units_back() {
 }
 
 #[tokio::test]
-async fn a_delimiter_after_the_header_does_not_hide_a_split_number() {
+async fn an_import_rejects_a_number_that_spills_into_a_column_without_a_header() {
     let file = "sku,stock,\nA,1,000\nB,2,\nC,3\n";
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(1, "2 to create, 0 to reset, 0 unchanged, 1 invalid")
@@ -311,7 +311,7 @@ async fn a_delimiter_after_the_header_does_not_hide_a_split_number() {
 }
 
 #[tokio::test]
-async fn a_dry_run_and_an_export_do_not_migrate() {
+async fn an_import_dry_run_and_an_export_do_not_migrate_the_database() {
     let backend = Backend::sqlite().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,stock\nA,1\n").await;
@@ -328,7 +328,7 @@ async fn a_dry_run_and_an_export_do_not_migrate() {
 }
 
 #[tokio::test]
-async fn a_dry_run_and_an_export_leave_expired_holds_alone() {
+async fn an_import_dry_run_and_an_export_do_not_unlock_expired_holds() {
     let backend = Backend::sqlite().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     let rows: String = (0..1_000).map(|row| format!("{row}-A,5\n")).collect();

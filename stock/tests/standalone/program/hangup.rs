@@ -9,7 +9,7 @@ use crate::support::program::Service;
 use crate::support::service::{Client, READY};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hangup_drains_the_instance_and_a_second_one_does_not_cut_that_short() {
+async fn sighup_drains_the_instance_and_a_second_sighup_does_not_abort_the_drain() {
     own_process!();
     // The tests may run under `nohup`. A child does not inherit a handler, so it gets the default action.
     let _handler = signal(SignalKind::hangup()).unwrap();
@@ -31,7 +31,7 @@ async fn a_hangup_drains_the_instance_and_a_second_one_does_not_cut_that_short()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_ignored_hangup_stays_ignored() {
+async fn the_service_ignores_sighup_if_it_was_ignored_at_startup() {
     let service = Service::start_with_limits("trap '' HUP", &[("STOCK_DRAIN", "600")]).await;
     let client = Client::new(service.url());
     service.signal(Signal::HUP);

@@ -35,7 +35,7 @@ async fn the_json_log_has_the_version_the_address_and_the_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_request_is_logged_with_its_cause_in_both_formats() {
+async fn a_failed_request_is_logged_with_its_cause_in_json_and_in_text() {
     for format in ["json", "text"] {
         let (_backend, service) = service_whose_changes_fail(format).await;
         let client = Client::new(service.url());
@@ -48,7 +48,7 @@ async fn a_failed_request_is_logged_with_its_cause_in_both_formats() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_line_has_the_trace_and_the_id_that_the_client_has_sent() {
+async fn a_log_line_has_the_trace_id_and_request_id_that_the_client_sent() {
     let (trace, id) = ("4bf92f3577b34da6a3ce929d0e0e4736", "shop/7+a==");
     let (_backend, service) = service_whose_changes_fail("json").await;
     let order = Client::new(service.url())
@@ -92,7 +92,7 @@ async fn line_of_failure(service: &Service) -> String {
 }
 
 #[tokio::test]
-async fn the_error_that_ends_the_program_is_json_too() {
+async fn a_fatal_error_is_logged_as_json_if_the_log_format_is_json() {
     let folder = TempDir::new().unwrap();
     let unmigrated = ["serve", "--bind", "127.0.0.1:0", "--no-migrate"];
     for (args, variables, status, cause) in [

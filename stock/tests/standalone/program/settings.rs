@@ -6,7 +6,7 @@ use crate::support::service::{Client, READY};
 
 /// Kubernetes sets these variables for services that are called redis, stock, database and redlock.
 #[tokio::test]
-async fn variables_that_an_orchestrator_sets_by_itself_do_not_count() {
+async fn service_variables_injected_by_kubernetes_are_not_read_as_settings() {
     let mut variables = vec![("REDIS_HOST".to_owned(), "tcp://10.0.0.1:6379")];
     for service in ["REDIS", "STOCK", "DATABASE", "REDLOCK"] {
         for (name, value) in [
@@ -87,7 +87,7 @@ async fn no_command_shows_a_secret() {
 }
 
 #[tokio::test]
-async fn a_carriage_return_in_a_setting_is_named_and_makes_no_second_database() {
+async fn a_setting_broken_by_a_carriage_return_is_reported_and_creates_no_database() {
     for (name, value) in [
         ("DATABASE_URL", "sqlite:stock.db\r"),
         ("STOCK_API_TOKEN", "hush-hush\r"),
@@ -107,7 +107,7 @@ async fn a_carriage_return_in_a_setting_is_named_and_makes_no_second_database() 
 }
 
 #[tokio::test]
-async fn a_carriage_return_ends_no_command_whose_settings_can_be_used() {
+async fn a_carriage_return_in_a_usable_setting_causes_at_most_a_warning() {
     for (name, value, is_part_of_the_value) in [
         ("STOCK_RETENTION", "90d\r", false),
         ("RUST_LOG", "warn\r", false),
@@ -128,7 +128,7 @@ async fn a_carriage_return_ends_no_command_whose_settings_can_be_used() {
 }
 
 #[tokio::test]
-async fn a_log_level_with_a_carriage_return_is_that_level() {
+async fn a_trailing_carriage_return_in_the_log_level_is_ignored() {
     let variables = [("RUST_LOG", "warn\r"), ("REDIS_PASSWORD", "a\r")];
     let output = run(&["config"], &variables).await;
     let said = String::from_utf8_lossy(&output.stderr);
@@ -136,7 +136,7 @@ async fn a_log_level_with_a_carriage_return_is_that_level() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_time_of_leases_out_of_range_stops_the_start_and_names_the_range() {
+async fn an_invalid_lock_ttl_fails_the_start_and_the_error_names_the_range() {
     let folder = tempfile::TempDir::new().unwrap();
     for wrong in ["1", "61", "10s"] {
         let variables = [("STOCK_LOCK_TTL", wrong)];

@@ -6,7 +6,7 @@ use crate::support::program::{Service, run};
 use crate::support::service::Client;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_token_of_a_storefront_cannot_reset_the_stock() {
+async fn a_token_with_the_read_scope_cannot_reset_the_stock() {
     let tokens = [
         ("STOCK_TOKENS", "read:hush-storefront"),
         ("STOCK_API_TOKEN", "hush-warehouse"),
@@ -28,7 +28,7 @@ async fn the_token_of_a_storefront_cannot_reset_the_stock() {
 }
 
 #[tokio::test]
-async fn config_shows_the_scopes_without_the_tokens() {
+async fn stock_config_shows_token_scopes_and_hides_the_tokens() {
     let tokens = [("STOCK_TOKENS", "read:hush1, monitor:hush2")];
     let output = run(&["config", "--json"], &tokens).await;
     let settings: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
@@ -45,7 +45,7 @@ async fn config_shows_the_scopes_without_the_tokens() {
 }
 
 #[tokio::test]
-async fn a_wrong_list_of_tokens_names_its_entry_and_shows_no_token() {
+async fn an_invalid_token_list_is_rejected_with_its_cause_and_without_the_tokens() {
     for (list, cause) in [
         ("hush", "entry 1 is not SCOPE:TOKEN"),
         ("read:hush1,", "entry 2 is not SCOPE:TOKEN"),
@@ -68,7 +68,7 @@ async fn a_wrong_list_of_tokens_names_its_entry_and_shows_no_token() {
 }
 
 #[tokio::test]
-async fn the_demo_takes_scoped_tokens_for_its_address() {
+async fn the_demo_rejects_a_short_scoped_token_on_a_public_address() {
     let args = ["demo", "--seconds", "1", "--bind", "0.0.0.0:0"];
     let output = run(&args, &[("STOCK_TOKENS", "monitor:short")]).await;
     let said = String::from_utf8(output.stderr).unwrap();

@@ -13,7 +13,7 @@ use crate::support::records::{self, basket, lock};
 
 /// Another client holds the lock of the record. A request whose caller has given up must not be carried out later.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_was_given_up_is_never_carried_out() {
+async fn a_request_cancelled_while_waiting_for_a_lock_is_never_applied() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());
     let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(PATIENCE);
     let key = records::make(&repository, 10).await;
@@ -33,7 +33,7 @@ async fn a_request_that_was_given_up_is_never_carried_out() {
 
 /// A request that has not begun is cancelled with its caller. One that has begun is not.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_has_begun_goes_on_when_its_caller_is_gone() {
+async fn a_request_in_a_transaction_is_still_applied_after_its_caller_cancels() {
     own_process!();
     let backend = Backend::sqlite().await;
     let repository = Redlocked::new(backend.leased.clone(), sim_locks());

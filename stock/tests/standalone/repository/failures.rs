@@ -23,7 +23,7 @@ const WAIT: Duration = Duration::from_secs(5);
 /// Single changes and baskets, callers that give up, lock nodes that fail and come back, and transactions that panic.
 /// Each request is answered in time, and carried out once or not at all, as its answer says.
 #[tokio::test(flavor = "multi_thread")]
-async fn each_request_is_answered_under_every_failure() {
+async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_outages() {
     own_process!();
     let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
     let repository = Redlocked::new(backend.leased.clone(), locks_on(&nodes)).wait(WAIT);
@@ -104,7 +104,7 @@ async fn ask_at_random(
 
 /// A transaction that panics affects only its own requests. There are only two permits, so a lost one would be noticed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_panic_in_a_transaction_ends_that_transaction() {
+async fn a_panic_in_a_transaction_fails_its_request_and_later_requests_succeed() {
     own_process!();
     let backend = Backend::sqlite().await;
     let repository = backend.redlocked(&sim_locks());

@@ -13,7 +13,7 @@ use crate::support::records::{self, basket, lock};
 
 /// A lock for an unknown record would leave a token counter on each lock node.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_record_gets_no_lease() {
+async fn a_request_for_an_unknown_record_takes_no_lock_on_the_nodes() {
     let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
     let repository = backend.redlocked(&locks_on(&nodes));
     let error = repository
@@ -30,7 +30,7 @@ async fn an_unknown_record_gets_no_lease() {
 const SOON: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_held_by_another_client_is_contention() {
+async fn a_change_fails_with_lock_contended_while_another_client_holds_the_lock() {
     let backend = Backend::sqlite().await;
     let redlock = sim_locks();
     let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(SOON);
@@ -50,7 +50,7 @@ async fn a_lock_held_by_another_client_is_contention() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_largest_token_of_all_is_an_error_and_not_a_wait() {
+async fn a_change_fails_with_stale_fence_if_the_stored_fencing_token_is_too_large() {
     let backend = Backend::sqlite().await;
     let repository = backend.redlocked(&sim_locks());
     let key = records::make(repository.as_ref(), 10).await;
@@ -78,7 +78,7 @@ async fn the_largest_token_of_all_is_an_error_and_not_a_wait() {
 const CLIENTS: usize = 32;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn closing_finishes_and_releases() {
+async fn closing_the_repository_settles_pending_requests_and_releases_its_locks() {
     own_process!();
     stock::metrics::install();
     let backend = Backend::sqlite().await;

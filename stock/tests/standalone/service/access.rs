@@ -7,7 +7,7 @@ use stock::service::BoundListener;
 use crate::support::service::{Answer, Running, config};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_a_token_only_the_looks_are_open() {
+async fn with_a_token_set_probes_and_docs_stay_open_and_other_routes_return_401() {
     let running =
         Running::with(|service| service.api_token = Some("let-me-in".to_owned().into())).await;
     let client = &running.client;
@@ -46,7 +46,7 @@ async fn with_a_token_only_the_looks_are_open() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn other_names_and_other_sites_are_not_answered() {
+async fn requests_with_a_foreign_host_or_origin_header_are_rejected() {
     let running = Running::start().await;
     let with = async |name: &str, value: &str| {
         let request = running
@@ -72,7 +72,7 @@ async fn other_names_and_other_sites_are_not_answered() {
 /// nginx with a bare `proxy_pass` sends the name of its upstream as Host. So the page seems to come from another
 /// website.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_browser_behind_a_proxy_needs_only_the_token() {
+async fn a_request_with_a_valid_token_skips_the_host_and_origin_checks() {
     let running =
         Running::with(|service| service.api_token = Some("let-me-in".to_owned().into())).await;
     let request = running
@@ -86,7 +86,7 @@ async fn a_browser_behind_a_proxy_needs_only_the_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_of_allowed_sites_may_read_answers() {
+async fn cors_headers_are_sent_only_to_allowed_origins() {
     let running =
         Running::with(|service| service.origins = vec!["https://shop.example".parse().unwrap()])
             .await;
@@ -122,7 +122,7 @@ async fn pages_of_allowed_sites_may_read_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_answer_tells_browsers_to_keep_it_to_themselves() {
+async fn every_response_has_security_and_cache_control_headers() {
     let running =
         Running::with(|service| service.api_token = Some("let-me-in".to_owned().into())).await;
     let answer = async |method: Method, path: &str, token: &str| {
@@ -236,7 +236,7 @@ async fn every_answer_tells_browsers_to_keep_it_to_themselves() {
 }
 
 #[tokio::test]
-async fn what_others_can_reach_is_not_served_without_a_token() {
+async fn binding_a_public_address_requires_a_long_enough_api_token() {
     let mut config = config(&[]);
     config.bind = ([0, 0, 0, 0], 0).into();
     let refused = BoundListener::take(&config).await.unwrap_err().to_string();
@@ -255,7 +255,7 @@ async fn what_others_can_reach_is_not_served_without_a_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_is_served_over_tls() {
+async fn the_service_serves_https_with_the_configured_certificate() {
     let folder = tempfile::tempdir().unwrap();
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let (cert, key) = (

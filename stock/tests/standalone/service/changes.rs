@@ -13,7 +13,7 @@ use crate::support::own_process::own_process;
 use crate::support::service::{Client, Running};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn consumers_get_each_change_once_and_in_order() {
+async fn feed_consumers_get_each_change_once_and_in_order() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -52,7 +52,7 @@ async fn consumers_get_each_change_once_and_in_order() {
 
 /// Consumers share reads of the log. Each of them still gets all changes after its own cursor.
 #[tokio::test(flavor = "multi_thread")]
-async fn more_changes_than_fit_into_one_answer_come_in_several() {
+async fn the_feed_pages_a_long_backlog_without_gaps_or_duplicates() {
     let running = Running::start().await;
     running.client.make(1, 5).await;
     let add = json!({"variant_id": 1, "warehouse_id": 0, "operation": "add", "quantity": 1});
@@ -86,7 +86,7 @@ async fn more_changes_than_fit_into_one_answer_come_in_several() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_can_wait_for_the_next_change() {
+async fn a_long_poll_of_the_feed_returns_when_the_next_change_happens() {
     own_process!();
     let running = Running::start().await;
     let client = running.client.clone();
@@ -137,7 +137,7 @@ async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u6
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_go_on_after_the_last_one_that_was_received() {
+async fn the_feeds_event_stream_resumes_after_last_event_id() {
     own_process!();
     let mut running = Running::start().await;
     let client = running.client.clone();
@@ -166,7 +166,7 @@ async fn events_go_on_after_the_last_one_that_was_received() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cursors_that_are_too_old_or_none_are_refused() {
+async fn the_feed_rejects_pruned_cursors_with_410_and_malformed_ones_with_422() {
     let running = Running::start().await;
     let client = &running.client;
     assert_eq!(

@@ -20,7 +20,7 @@ async fn state_of(running: &Running, node: usize) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_shows_nodes_leases_rates_and_records() {
+async fn the_control_room_reports_nodes_leases_rates_and_records() {
     own_process!();
     let running = Running::start().await;
     running.client.make(1, 1_000_000).await;
@@ -71,7 +71,7 @@ async fn it_shows_nodes_leases_rates_and_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_stream_tells_every_second() {
+async fn the_control_room_stream_sends_periodic_unbuffered_events() {
     let running = Running::start().await;
     let mut stream = running
         .client
@@ -106,7 +106,7 @@ async fn the_stream_tells_every_second() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn visitors_of_the_demo_hurt_nodes_and_see_it() {
+async fn demo_endpoints_freeze_kill_and_restart_a_lock_node_and_its_state_follows() {
     own_process!();
     let running = Running::demo().await;
     running.client.make(1, 1_000).await;
@@ -171,7 +171,7 @@ async fn the_charts_get_one_point_a_second_however_often_the_demo_reports() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_without_units_counts_as_refused_and_not_as_failed() {
+async fn releasing_an_unknown_order_counts_as_refused_and_not_failed_in_the_metrics() {
     own_process!();
     stock::metrics::install();
     let running = Running::start().await;
@@ -188,7 +188,7 @@ async fn an_order_without_units_counts_as_refused_and_not_as_failed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reused_request_id_counts_as_refused_and_a_503_as_failed() {
+async fn metrics_count_a_request_id_conflict_as_refused_and_a_503_as_failed() {
     let backend = Backend::sqlite().await;
     let service = Service::start(&[("DATABASE_URL", &backend.url)]).await;
     let client = Client::new(service.url());
@@ -209,7 +209,7 @@ async fn a_reused_request_id_counts_as_refused_and_a_503_as_failed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_shows_the_sku_and_what_other_instances_have_sold() {
+async fn the_control_room_shows_the_sku_and_changes_made_by_other_instances() {
     let backend = Backend::sqlite().await;
     let settings = [("DATABASE_URL", &*backend.url)];
     let here = Service::start(&settings).await;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_is_described_and_can_be_tried() {
+async fn the_openapi_document_lists_the_routes_and_swagger_ui_is_served_locally() {
     let running = Running::start().await;
     let description = running.client.get("/openapi.json").await.ok();
     let paths = description["paths"].as_object().unwrap();
@@ -96,7 +96,7 @@ fn assert_examples(schema: &Value) {
 
 /// "Try it out" sends the examples. Without examples, it would send the largest allowed numbers.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_field_has_an_example() {
+async fn every_openapi_field_has_an_example_and_the_request_examples_work() {
     let running = Running::start().await;
     let description = running.client.get("/openapi.json").await.ok();
     let schemas = &description["components"]["schemas"];

@@ -7,7 +7,7 @@ use crate::support::followed::Followed;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_consumer_that_has_read_everything_continues_on_an_emptied_log() {
+async fn after_the_whole_log_is_pruned_only_an_up_to_date_feed_cursor_works() {
     let mut shop = Followed::open(Backend::sqlite().await).await;
     assert_eq!(shop.prune_all().await, 2);
     assert_eq!(shop.next().await, []);
@@ -22,7 +22,7 @@ async fn only_a_consumer_that_has_read_everything_continues_on_an_emptied_log() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_keeps_the_file_locked_does_not_stop_the_feed() {
+async fn an_open_sqlite_write_transaction_does_not_block_the_feed() {
     let mut shop = Followed::open(Backend::sqlite().await).await;
     shop.add(2).await;
     let stopped = shop.under_way(1).await;
@@ -32,7 +32,7 @@ async fn a_writer_that_keeps_the_file_locked_does_not_stop_the_feed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cursor_that_the_service_cannot_have_made_is_refused() {
+async fn a_feed_cursor_with_impossible_gap_ranges_is_rejected() {
     let running = Running::start().await;
     let repeated = format!("1002{}", ",1-1000".repeat(1_000));
     let wrong = [
@@ -54,7 +54,7 @@ async fn a_cursor_that_the_service_cannot_have_made_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_gets_json_unless_it_prefers_the_stream() {
+async fn the_feed_returns_json_unless_the_accept_header_prefers_an_event_stream() {
     let running = Running::start().await;
     let (json, stream) = ("application/json", "text/event-stream");
     for (accept, expected) in [
@@ -75,7 +75,7 @@ async fn a_client_gets_json_unless_it_prefers_the_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_of_another_origin_may_send_its_last_event_and_its_trace() {
+async fn cors_allows_the_last_event_id_and_traceparent_headers() {
     let origin = "https://shop.example";
     let running = Running::with(|settings| {
         settings.origins = vec![origin.parse().unwrap()];

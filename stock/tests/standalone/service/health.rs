@@ -10,7 +10,7 @@ use crate::support::service::{Answer, Client, READY, Running, config, open};
 
 /// During an update, instances of the old version continue. An instance that was forgotten should be noticed.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_on_a_newer_schema_is_ready_and_says_that_it_is_old() {
+async fn an_instance_on_a_newer_schema_stays_ready_and_reports_degraded() {
     own_process!();
     let backend = Backend::sqlite().await;
     let settings = [
@@ -47,7 +47,7 @@ async fn an_instance_on_a_newer_schema_is_ready_and_says_that_it_is_old() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_are_counted_by_route_status_and_problem_in_bounded_words() {
+async fn http_metrics_count_by_route_status_and_error_code_with_bounded_labels() {
     own_process!();
     let running = Running::with(|service| service.queue = 1).await;
     let client = running.client.clone();
@@ -115,7 +115,7 @@ async fn requests_are_counted_by_route_status_and_problem_in_bounded_words() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn figures_of_everything_are_there() {
+async fn the_metrics_endpoint_has_http_cache_lock_and_expiry_metrics() {
     own_process!();
     let running = Running::start().await;
     running.client.make(1, 5).await;
@@ -162,7 +162,7 @@ async fn figures_of_everything_are_there() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_there_is_nothing_there_is_a_problem() {
+async fn unknown_paths_get_404_and_wrong_methods_get_405_as_problem_details() {
     let running = Running::start().await;
     let client = &running.client;
     for path in [

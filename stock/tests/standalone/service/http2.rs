@@ -54,7 +54,7 @@ impl Client {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_idle_connection_is_closed_and_one_with_a_stream_of_events_is_not() {
+async fn an_idle_http2_connection_is_closed_unless_it_has_an_event_stream() {
     let running = Running::with(|service| service.idle_timeout = Duration::from_secs(4)).await;
     let (watching, events) = Client::asking(&running, "/v1/room/stream").await;
     let mut events = Body::new(events.into_body()).into_data_stream();
@@ -69,7 +69,7 @@ async fn an_idle_connection_is_closed_and_one_with_a_stream_of_events_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_request_in_flight_counts_as_a_client() {
+async fn each_http2_request_in_flight_counts_towards_the_client_limit() {
     let running = Running::with(|service| service.clients = 2).await;
     let (client, first) = Client::asking(&running, "/v1/room/stream").await;
     let second = client.get("/v1/room/stream").await;

@@ -33,7 +33,7 @@ async fn locked(running: &Running) -> serde_json::Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fields_in_the_url_are_refused_and_other_parameters_are_ignored() {
+async fn body_fields_sent_in_the_url_are_rejected_and_other_parameters_are_ignored() {
     let running = shop().await;
     let (client, one) = (&running.client, json!({"quantity": 1}));
     let path = format!("{LOCK}?order_id=7&utm=x&expires%5Fin=60");
@@ -55,7 +55,7 @@ async fn fields_in_the_url_are_refused_and_other_parameters_are_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_route_refuses_a_value_in_the_url_that_its_body_lacks() {
+async fn each_route_rejects_a_field_that_is_in_the_url_but_not_in_the_body() {
     let running = shop().await;
     for (path, fields) in [
         (LOCK, &["request_id", "version", "expected_stock"][..]),
@@ -81,7 +81,7 @@ fn basket_of_orders(first: &str, second: &str) -> serde_json::Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_url_may_repeat_values_of_the_body() {
+async fn query_parameters_that_match_the_body_are_accepted() {
     let running = shop().await;
     let client = &running.client;
     let body = json!({"request_id": "a+b", "quantity": 1.0, "order_id": "7", "expires_in": 60});
@@ -102,7 +102,7 @@ async fn the_url_may_repeat_values_of_the_body() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_value_in_the_url_that_the_body_contradicts_is_refused() {
+async fn a_query_parameter_that_contradicts_the_body_is_rejected() {
     let running = shop().await;
     let one = json!({"request_id": "a", "quantity": 1});
     for (path, body) in [
@@ -122,7 +122,7 @@ async fn a_value_in_the_url_that_the_body_contradicts_is_refused() {
 
 /// Programs may have used these names for parameters of their own before they became fields.
 #[tokio::test(flavor = "multi_thread")]
-async fn parameters_that_are_named_like_later_fields_are_ignored() {
+async fn query_parameters_named_like_newer_body_fields_are_ignored() {
     let running = shop().await;
     let lines = json!({"lines": [{"variant_id": 1, "quantity": 1}]});
     let records = json!({"records": [{"sku": "MUG", "stock": 1}]});
@@ -158,7 +158,7 @@ async fn a_quoted_idempotency_key_and_the_same_id_in_the_body_are_one_request() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_in_place_of_an_object_is_refused() {
+async fn a_json_array_in_place_of_an_object_is_rejected() {
     let running = shop().await;
     let client = &running.client;
     let refused = client.put("/v1/stocks/2/0", json!([50, 7])).await;
@@ -180,7 +180,7 @@ async fn a_list_in_place_of_an_object_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_compressed_body_is_refused_with_the_cause_and_a_byte_order_mark_is_ignored() {
+async fn compressed_and_utf16_bodies_get_415_and_a_utf8_byte_order_mark_is_ignored() {
     let running = shop().await;
     let text = r#"{"quantity": 1, "request_id": "1"}"#;
     let utf16 = format!("\u{feff}{text}");
@@ -201,7 +201,7 @@ async fn a_compressed_body_is_refused_with_the_cause_and_a_byte_order_mark_is_ig
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_stays_short_whatever_it_quotes() {
+async fn an_error_response_stays_short_when_the_invalid_input_is_huge() {
     let running = shop().await;
     let client = &running.client;
     let (word, words) = ("x".repeat(900_000), "ä ".repeat(300_000));
@@ -224,7 +224,7 @@ async fn a_refusal_stays_short_whatever_it_quotes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sku_in_a_path_is_told_where_skus_go() {
+async fn a_sku_in_place_of_a_variant_id_is_rejected_with_the_routes_that_take_skus() {
     let running = shop().await;
     let (client, one) = (&running.client, json!({"quantity": 1}));
     let read = client.get("/v1/stocks/MUG/0").await;
@@ -235,7 +235,7 @@ async fn a_sku_in_a_path_is_told_where_skus_go() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_field_is_named_first() {
+async fn the_error_for_a_missing_field_starts_with_that_field() {
     let running = shop().await;
     let refused = running.client.post("/v1/orders/44/extend", json!({})).await;
     refused.is_problem(422, "invalid_request");

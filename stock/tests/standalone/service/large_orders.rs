@@ -51,7 +51,7 @@ async fn capacity(path: &'static str, body: Value) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn large_orders_fill_their_memory_and_ordinary_ones_still_pass() {
+async fn waiting_large_orders_hit_the_memory_limit_while_small_orders_still_succeed() {
     own_process!();
     let lines = vec![json!({"variant_id": 1, "quantity": 1}); 500];
     let waiting = capacity("/v1/orders/1/lock", json!({"lines": lines})).await;
@@ -59,7 +59,7 @@ async fn large_orders_fill_their_memory_and_ordinary_ones_still_pass() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operations_count_as_lines() {
+async fn operations_of_waiting_baskets_count_towards_the_memory_limit() {
     own_process!();
     let operations = vec![json!({"variant_id": 1, "operation": "lock", "quantity": 1}); 1_000];
     let waiting = capacity("/v1/operations", json!({"operations": operations})).await;

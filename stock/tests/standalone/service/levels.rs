@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn levels_are_the_items_of_the_list() {
+async fn the_levels_endpoint_returns_the_same_items_as_the_stock_list() {
     let running = Running::start().await;
     let client = &running.client;
     let records = json!([
@@ -40,7 +40,7 @@ async fn levels_are_the_items_of_the_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn levels_of_several_warehouses_have_each_record_once() {
+async fn the_levels_endpoint_returns_each_record_of_several_warehouses_once() {
     let running = Running::start().await;
     let client = &running.client;
     for (sku, warehouse, stock) in [("MUG", 1, 200), ("TEE", 0, 3), ("MUG", 0, 0), ("MUG", 7, 9)] {
@@ -60,7 +60,7 @@ async fn levels_of_several_warehouses_have_each_record_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_parameters_get_their_limit() {
+async fn the_levels_endpoint_rejects_invalid_parameters_and_says_what_is_allowed() {
     let running = Running::start().await;
     let get = async |query: &str| running.client.get(&format!("/v1/levels{query}")).await;
     let skus = |count| format!("?{}", vec!["sku=A"; count].join("&"));

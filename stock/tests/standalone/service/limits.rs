@@ -19,7 +19,7 @@ async fn in_the_way(running: &Running, variant: u64) -> redlock::Guard {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_body_that_is_too_long_is_refused() {
+async fn a_request_body_over_the_size_limit_gets_413() {
     let running = Running::with(|service| service.body_limit = 2_000).await;
     let long = format!(
         "{{\"quantity\": 1, \"order_id\": \"{}\"}}",
@@ -36,7 +36,7 @@ async fn a_body_that_is_too_long_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_head_has_room_for_a_thousand_ids_and_no_more_than_32_kib() {
+async fn a_request_head_fits_a_thousand_ids_and_gets_431_at_32_kib() {
     let running = Running::start().await;
     let ids = ["0009007199254740991"; 1_000].join("%2C");
     let path = format!("/v1/stocks?variant_ids={ids}");
@@ -52,7 +52,7 @@ async fn a_head_has_room_for_a_thousand_ids_and_no_more_than_32_kib() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_body_that_does_not_come_is_not_waited_for() {
+async fn a_stalled_request_body_times_out_with_408() {
     let running = Running::with(|service| service.request_timeout = Duration::from_secs(1)).await;
     let mut stream = TcpStream::connect(running.service.as_ref().unwrap().address())
         .await
@@ -74,7 +74,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
 
 /// A slow body takes a permit from its first byte, and returns it at the end.
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_bodies_are_as_bounded_as_work() {
+async fn requests_with_slow_bodies_count_towards_the_queue_limit() {
     own_process!();
     let running = Running::with(|service| service.queue = 2).await;
     let address = running.service.as_ref().unwrap().address();
@@ -118,7 +118,7 @@ async fn slow_bodies_are_as_bounded_as_work() {
 
 /// Otherwise an orchestrator would restart a healthy instance that has many clients.
 #[tokio::test(flavor = "multi_thread")]
-async fn health_checks_are_answered_when_all_connections_are_taken() {
+async fn health_checks_succeed_when_the_connection_limit_is_reached() {
     let running = Running::with(|service| {
         service.clients = 2;
         service.idle_timeout = 10 * PATIENCE;
@@ -147,7 +147,7 @@ async fn health_checks_are_answered_when_all_connections_are_taken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn past_the_bound_requests_are_refused_at_once() {
+async fn writes_beyond_the_queue_limit_get_503_while_reads_still_succeed() {
     own_process!();
     let running = Running::with(|service| service.queue = 3).await;
     let client = running.client.clone();
@@ -184,7 +184,7 @@ async fn past_the_bound_requests_are_refused_at_once() {
 const UNDER_WAY: &str = "\nstock_requests_under_way 1\n";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operation_goes_on_when_its_client_hangs_up() {
+async fn an_operation_is_still_applied_after_its_client_disconnects() {
     own_process!();
     let running = Running::start().await;
     running.client.make(1, 5).await;
@@ -220,7 +220,7 @@ async fn an_operation_goes_on_when_its_client_hangs_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_did_not_begin_in_time_is_never_done() {
+async fn a_request_that_times_out_waiting_for_a_lock_is_never_applied() {
     let running = Running::with(|service| service.request_timeout = Duration::from_secs(1)).await;
     running.client.make(1, 5).await;
     let in_the_way = in_the_way(&running, 1).await;

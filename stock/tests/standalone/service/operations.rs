@@ -8,7 +8,7 @@ use crate::support::backends::migrated;
 use crate::support::service::{Answer, Client, Running, config, open};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_lives_through_its_operations() {
+async fn each_operation_endpoint_updates_the_stock_levels_correctly() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 10).await;
@@ -32,7 +32,7 @@ async fn an_order_lives_through_its_operations() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_refusal_has_its_status_and_code() {
+async fn each_rejected_operation_has_the_right_http_status_and_error_code() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -156,7 +156,7 @@ async fn every_refusal_has_its_status_and_code() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bodies_that_cannot_be_read_are_told_apart() {
+async fn invalid_json_gets_400_and_a_wrong_content_type_gets_415() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -185,7 +185,7 @@ async fn bodies_that_cannot_be_read_are_told_apart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_comes_again_changes_nothing_also_after_a_restart() {
+async fn a_retried_request_is_replayed_and_not_applied_again_after_a_restart() {
     let mut running = Running::start().await;
     running.client.make(1, 5).await;
     let body = json!({"quantity": 2, "request_id": "only-once", "order_id": "o", "expires_in": 60});
@@ -214,7 +214,7 @@ async fn a_request_that_comes_again_changes_nothing_also_after_a_restart() {
 
 /// Many clients repeat a request automatically after a 503. Without an id, this would be a second change.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_operation_needs_an_id_in_its_body_or_header() {
+async fn an_operation_needs_a_request_id_in_its_body_or_idempotency_key_header() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -273,7 +273,7 @@ async fn every_operation_needs_an_id_in_its_body_or_header() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_is_done_all_or_not_at_all() {
+async fn a_batch_of_operations_is_applied_atomically() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -324,7 +324,7 @@ async fn a_batch_is_done_all_or_not_at_all() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_basket_names_its_record() {
+async fn a_rejected_basket_reports_the_record_that_lacks_stock() {
     let running = Running::start().await;
     let client = &running.client;
     let part = |variant: u64| json!({"variant_id": variant, "warehouse_id": 0, "operation": "lock", "quantity": 3});
@@ -346,7 +346,7 @@ async fn a_refused_basket_names_its_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn holds_are_listed_and_expire() {
+async fn the_holds_of_an_order_are_listed_and_an_expired_hold_frees_its_units() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -390,7 +390,7 @@ async fn holds_are_listed_and_expire() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_earlier_response_is_read_while_another_process_writes_to_the_file() {
+async fn a_request_lookup_succeeds_while_another_process_writes_to_sqlite() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 10).await;

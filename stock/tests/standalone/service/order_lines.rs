@@ -56,7 +56,7 @@ async fn the_examples_of_all_order_routes_work_on_the_sample_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_conflict_says_what_became_of_the_order() {
+async fn an_order_conflict_says_if_units_were_paid_shipped_cancelled_or_expired() {
     let folder = TempDir::new().unwrap();
     let shop = shop(&folder).await;
     let client = &shop.client;
@@ -97,7 +97,7 @@ async fn a_conflict_says_what_became_of_the_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lines_and_customers_that_do_not_fit_are_refused() {
+async fn order_requests_with_invalid_lines_customers_or_limits_are_rejected() {
     let folder = TempDir::new().unwrap();
     let shop = shop(&folder).await;
     let client = &shop.client;
@@ -160,7 +160,7 @@ async fn lines_and_customers_that_do_not_fit_are_refused() {
 
 /// An item beyond the limit is only counted. If it were parsed, its type would be the error.
 #[tokio::test(flavor = "multi_thread")]
-async fn each_list_of_a_body_is_refused_at_its_limit() {
+async fn each_list_in_a_request_body_is_rejected_beyond_its_length_limit() {
     let folder = TempDir::new().unwrap();
     let shop = shop(&folder).await;
     let list = |item: Value, most: usize| [vec![item; most], vec![json!(true)]].concat();

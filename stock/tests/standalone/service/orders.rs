@@ -90,7 +90,7 @@ async fn an_order_by_sku_is_placed_extended_paid_and_shipped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeat_may_spell_its_lines_otherwise() {
+async fn a_retried_order_with_equivalent_lines_is_replayed() {
     let running = shop().await;
     let lock = async |line: Value| {
         order(
@@ -109,7 +109,7 @@ async fn a_repeat_may_spell_its_lines_otherwise() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_order_names_its_line_and_locks_nothing() {
+async fn a_rejected_order_reports_its_failing_line_and_locks_nothing() {
     let running = shop().await;
     let many: Vec<_> = (0..17).collect();
     for (line, status, code, detail) in [
@@ -236,7 +236,7 @@ async fn the_log_and_the_feed_have_reasons_and_references() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operations_refuse_fields_that_do_not_fit() {
+async fn operations_reject_invalid_or_inapplicable_fields_with_the_cause() {
     let running = shop().await;
     for (operation, body, status, code, detail) in [
         (
@@ -350,7 +350,7 @@ async fn unlocking_an_expired_hold_says_that_the_units_are_free() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_examples_of_the_description_take_an_order_to_its_payment() {
+async fn the_openapi_examples_lock_extend_and_reserve_an_order() {
     let running = shop().await;
     let description = running.client.get("/openapi.json").await.ok();
     let schemas = &description["components"]["schemas"];
@@ -374,7 +374,7 @@ async fn the_examples_of_the_description_take_an_order_to_its_payment() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn available_leaves_out_the_kept_units_however_many_are_asked_for() {
+async fn available_in_an_insufficient_stock_error_excludes_the_units_to_keep() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;

@@ -40,7 +40,7 @@ impl Connection {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn health_is_told_however_a_load_balancer_asks() {
+async fn health_checks_succeed_with_http_1_0_head_and_any_host_header() {
     let running = Running::with(|service| service.hosts = vec!["stock.example".to_owned()]).await;
     for path in ["/healthz", "/readyz"] {
         for (method, rest) in [
@@ -70,7 +70,7 @@ async fn health_is_told_however_a_load_balancer_asks() {
 
 /// A proxy may send the head of a request before its body. A refused request must not break the next one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_body_that_comes_late_does_not_break_the_next_request() {
+async fn a_late_body_of_a_rejected_request_does_not_break_the_connection() {
     let running = Running::start().await;
     running.client.make(1, 5).await;
     let body = json!({"quantity": 1}).to_string();
@@ -116,7 +116,7 @@ async fn send_with_late_body(running: &Running, head: &str, body: &str) -> Conne
 
 /// The service does not wait for the rest of the body. The answer says that the connection will be closed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_is_not_closed_without_a_word() {
+async fn a_rejected_request_with_an_unfinished_body_gets_connection_close() {
     let running = Running::start().await;
     let mut connection = Connection::to(&running).await;
     connection
@@ -131,7 +131,7 @@ async fn a_connection_is_not_closed_without_a_word() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_idle_connection_is_closed_in_its_time() {
+async fn an_idle_connection_is_closed_after_the_idle_timeout() {
     let running = Running::with(|service| service.idle_timeout = Duration::from_secs(1)).await;
     eventually(async || {
         let mut connection = Connection::to(&running).await;

@@ -85,7 +85,7 @@ fn is_for(request: &str, route: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_has_a_scope() {
+async fn every_openapi_route_is_in_the_table_of_token_scopes() {
     let running = Running::with_tokens(TOKENS).await;
     let description = running.client.get("/openapi.json").await.ok();
     let paths = description["paths"].as_object().unwrap();
@@ -131,7 +131,7 @@ async fn each_token_reaches_the_routes_of_its_scope_and_no_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_route_without_a_scope_is_refused() {
+async fn a_route_without_a_scope_is_denied_to_non_admin_tokens() {
     let running = Running::with_tokens(TOKENS).await;
     for token in ["read", "order", "monitor"] {
         let client = running.client.with_token(token);
@@ -145,7 +145,7 @@ async fn a_route_without_a_scope_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_forbidden_line_refuses_the_whole_basket() {
+async fn a_basket_is_denied_if_one_operation_is_outside_the_tokens_scope() {
     let running = Running::with_tokens(TOKENS).await;
     let [admin, shop] = ["admin", "order"].map(|token| running.client.with_token(token));
     admin.make(1, 10).await;
@@ -169,7 +169,7 @@ async fn one_forbidden_line_refuses_the_whole_basket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_scope_has_several_tokens_and_each_decides_instead_of_host_and_origin() {
+async fn each_of_several_tokens_of_a_scope_is_accepted_from_any_host_and_origin() {
     let running = Running::with_tokens("read:old, read:new:er").await;
     for (token, status) in [
         ("old", 200),
@@ -186,7 +186,7 @@ async fn a_scope_has_several_tokens_and_each_decides_instead_of_host_and_origin(
 }
 
 #[tokio::test]
-async fn other_machines_can_connect_only_if_every_token_is_long_enough() {
+async fn binding_a_public_address_requires_every_token_to_be_long_enough() {
     let take = async |api_token, tokens| {
         let config = config(&[("STOCK_BIND", "0.0.0.0:0"), ("STOCK_API_TOKEN", api_token)]);
         let taken = BoundListener::with_tokens(&config, &Tokens::new(tokens)).await;
@@ -205,7 +205,7 @@ async fn other_machines_can_connect_only_if_every_token_is_long_enough() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_generated_client_can_always_send_a_token() {
+async fn the_openapi_document_declares_bearer_auth_even_without_configured_tokens() {
     for (tokens, security) in [
         ("", json!([{"token": []}, {}])),
         (TOKENS, json!([{"token": []}])),

@@ -7,7 +7,7 @@ use testkit::PATIENCE;
 use crate::support::service::config;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_with_other_lock_nodes_is_refused() {
+async fn an_instance_fails_to_start_if_its_lock_nodes_differ_from_the_stored_ones() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("sqlite:{}", folder.path().join("stock.db").display());
     let first = Instance::open(&config(&[("DATABASE_URL", &database)]), Mode::Service)
@@ -37,7 +37,7 @@ async fn an_instance_with_other_lock_nodes_is_refused() {
 }
 
 #[tokio::test]
-async fn settings_that_do_not_go_together_are_refused() {
+async fn an_instance_fails_to_start_with_incompatible_settings() {
     for (settings, parts) in [
         (
             &[

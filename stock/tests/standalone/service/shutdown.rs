@@ -8,7 +8,7 @@ use crate::support::own_process::own_process;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_in_flight_are_answered_and_new_ones_refused() {
+async fn shutdown_finishes_requests_in_flight_and_rejects_new_connections() {
     own_process!();
     let mut running = Running::start().await;
     let client = running.client.clone();
@@ -33,7 +33,7 @@ async fn requests_in_flight_are_answered_and_new_ones_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_room_full_of_watchers_does_not_hold_up_the_end() {
+async fn an_open_control_room_stream_does_not_block_shutdown() {
     let mut running = Running::start().await;
     let watching = running
         .client

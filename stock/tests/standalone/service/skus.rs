@@ -13,7 +13,7 @@ async fn create(client: &Client, records: Value) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_works_with_its_skus_alone() {
+async fn records_are_created_locked_and_listed_by_sku_over_http() {
     let running = Running::start().await;
     let client = &running.client;
     let sku = "TEE M/ü&<b>";
@@ -69,7 +69,7 @@ async fn a_shop_works_with_its_skus_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_is_the_same_by_sku_and_by_ids() {
+async fn a_request_sent_by_sku_and_retried_by_ids_is_replayed() {
     let running = Running::start().await;
     let client = &running.client;
     create(
@@ -116,7 +116,7 @@ async fn snowflake_ids_come_back_as_exact_numbers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_refusal_of_a_basket_names_its_line() {
+async fn every_rejection_of_a_basket_reports_the_failing_line() {
     let running = Running::start().await;
     let client = &running.client;
     let records = json!([{"sku": "A", "variant_id": 1, "stock": 1_000}, {"sku": "B", "variant_id": 2, "stock": 0}]);
@@ -183,7 +183,7 @@ async fn every_refusal_of_a_basket_names_its_line() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_creation_names_what_exists() {
+async fn a_conflicting_record_creation_is_rejected_with_the_existing_values() {
     let running = Running::start().await;
     let client = &running.client;
     let known = create(client, json!([{"sku": "A", "variant_id": 1, "stock": 5}])).await;
@@ -248,7 +248,7 @@ async fn a_used_request_id_is_a_conflict_also_with_an_unknown_sku() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_take_up_to_a_hundred_skus_or_a_prefix() {
+async fn the_stock_list_filters_by_up_to_a_hundred_skus_or_by_a_prefix() {
     let running = Running::start().await;
     let client = &running.client;
     let records = ["B&sku=A", "A", "A+ %"].map(|sku| json!({"sku": sku, "stock": 1}));

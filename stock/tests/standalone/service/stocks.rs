@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_is_made_once_and_read_from_the_nearest_level() {
+async fn put_creates_a_record_idempotently_and_fills_the_local_cache() {
     let running = Running::start().await;
     let client = &running.client;
     client
@@ -45,7 +45,7 @@ async fn a_record_is_made_once_and_read_from_the_nearest_level() {
 
 /// A PUT that changes nothing must not look as if it had set the stock.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_is_not_made_again_with_other_values() {
+async fn put_on_an_existing_record_with_other_values_gets_409() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 10).await;
@@ -79,7 +79,7 @@ async fn a_record_is_not_made_again_with_other_values() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_of_another_instance_comes_from_the_database_first() {
+async fn an_uncached_record_is_read_from_the_database_and_then_from_the_local_cache() {
     let running = Running::start().await;
     let key = stock::operation::StockKey::new(1, 0).unwrap();
     let stock = stock::operation::Quantity::new(3).unwrap();
@@ -98,7 +98,7 @@ async fn a_record_of_another_instance_comes_from_the_database_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_come_in_pages() {
+async fn the_stock_list_is_paged_and_filtered_and_rejects_invalid_parameters() {
     let running = Running::start().await;
     let client = &running.client;
     for variant in 1..=5 {
@@ -192,7 +192,7 @@ async fn lists_come_in_pages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_tells_what_was_done_newest_first() {
+async fn the_log_of_a_record_lists_its_changes_newest_first() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -251,7 +251,7 @@ async fn the_log_tells_what_was_done_newest_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_a_record_is_refused() {
+async fn a_record_with_an_invalid_id_or_stock_is_rejected() {
     let running = Running::start().await;
     let client = &running.client;
     for path in [

@@ -7,7 +7,7 @@ use crate::support::service::Running;
 
 /// Units that are sold during a stock-take must not come back with its result.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stock_take_notices_what_was_shipped_meanwhile() {
+async fn a_reset_with_an_outdated_version_or_expected_stock_is_rejected() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 100).await;
@@ -47,7 +47,7 @@ async fn a_stock_take_notices_what_was_shipped_meanwhile() {
 
 /// `version` is the version before the request, even if the request changes the record more than once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_basket_is_made_for_the_versions_that_were_seen() {
+async fn a_basket_with_one_outdated_record_version_is_rejected_as_a_whole() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 10).await;
@@ -67,7 +67,7 @@ async fn a_basket_is_made_for_the_versions_that_were_seen() {
 
 /// A client that repeats its reservation must see whether it still has the units.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_reservation_says_how_its_hold_stands_now() {
+async fn a_retried_lock_request_returns_the_current_state_of_its_hold() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -89,7 +89,7 @@ async fn a_repeated_reservation_says_how_its_hold_stands_now() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_became_of_a_request_can_be_asked() {
+async fn the_outcome_of_a_request_can_be_looked_up_by_its_id() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;
@@ -110,7 +110,7 @@ async fn what_became_of_a_request_can_be_asked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_say_what_to_do() {
+async fn conflict_responses_tell_the_client_what_to_do() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 9).await;

@@ -24,7 +24,7 @@ async fn variants(folder: &TempDir, file: &str) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn the_log_of_a_killed_service_does_not_undo_a_restore() {
+async fn the_leftover_wal_of_a_killed_service_does_not_undo_a_restore() {
     let folder = TempDir::new().unwrap();
     let program = Service::start_in(&folder, &[]).await;
     program.client.make(1, 5).await;
@@ -59,7 +59,7 @@ async fn a_database_that_is_damaged_or_missing_is_restored() {
 }
 
 #[tokio::test]
-async fn a_refused_backup_or_restore_names_its_cause_and_changes_nothing() {
+async fn a_failed_backup_or_restore_reports_its_cause_and_changes_nothing() {
     let folder = TempDir::new().unwrap();
     let path = |name| folder.path().join(name);
     expect(&folder, &["backup", "copy.db"], 1, "no file stock.db").await;

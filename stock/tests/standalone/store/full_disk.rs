@@ -30,7 +30,7 @@ pub(crate) async fn fill(repository: &dyn StockRepository, key: StockKey, at_onc
 /// SQLite ends a transaction by itself when the file is full. The driver would then count one transaction too many, and
 /// there is only one connection for writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_file_works_again_when_there_is_room() {
+async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() {
     let backend = Backend::sqlite().await;
     let key = records::make(backend.row_lock().as_ref(), 100_000).await;
     backend.by_hand("CREATE TABLE filler (x)").await;
@@ -68,7 +68,7 @@ async fn a_full_file_works_again_when_there_is_room() {
 
 /// The same with an error that a statement raises itself.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transaction_that_sqlite_ended_by_itself_is_over() {
+async fn writes_work_again_after_sqlite_rolls_back_a_transaction_by_itself() {
     let backend = Backend::sqlite().await;
     let repositories = [backend.row_lock(), backend.redlocked(&sim_locks())];
     let key = records::make(repositories[0].as_ref(), 10).await;

@@ -24,7 +24,7 @@ async fn a_migration_that_is_cut_off_after_its_statement_is_finished_by_the_next
 }
 
 #[tokio::test]
-async fn probes_answer_during_a_migration_and_other_requests_after_it() {
+async fn probes_respond_during_a_migration_and_other_requests_wait_for_its_end() {
     let database = Empty::sqlite();
     open(&database.url()).await.unwrap().close().await;
     let mut writer = SqliteConnection::connect(&database.url()).await.unwrap();

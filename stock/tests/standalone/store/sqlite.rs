@@ -10,7 +10,7 @@ use crate::support::backends::{Backend, migrated, open, sim_locks};
 use crate::support::records::{self, fresh_key, lock};
 
 #[tokio::test]
-async fn a_server_or_file_that_cannot_be_reached_is_unavailable() {
+async fn opening_an_unreachable_database_fails_as_unavailable() {
     for url in [
         "mysql://root:hush@127.0.0.1:1/stock",
         "sqlite:/nowhere/stock.db",
@@ -24,7 +24,7 @@ async fn a_server_or_file_that_cannot_be_reached_is_unavailable() {
 /// SQLite has one writer at a time, from the beginning of its transaction. Writers of other processes wait for a while,
 /// and then get a conflict.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sqlite_file_that_is_held_for_long_is_a_conflict() {
+async fn a_transaction_fails_with_a_conflict_if_the_sqlite_file_stays_locked() {
     let backend = Backend::sqlite().await;
     let other_process = migrated(&backend.url).await;
     let holder = backend.store.begin().await.unwrap();
@@ -35,7 +35,7 @@ async fn a_sqlite_file_that_is_held_for_long_is_a_conflict() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_processes_that_start_at_once_migrate_a_file_once() {
+async fn concurrent_migrations_of_a_new_sqlite_file_all_succeed() {
     let folder = TempDir::new().unwrap();
     // Several files, because the conflict while WAL is turned on is rare.
     for file in 0..20 {
@@ -54,7 +54,7 @@ pub(crate) async fn migrate_four_times_at_once(url: &str) {
 }
 
 #[tokio::test]
-async fn a_file_without_tables_is_told_from_a_database_that_is_down() {
+async fn reading_a_sqlite_file_without_tables_fails_with_missing_table() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("stock.db");
     let store = open(&format!("sqlite:{}", path.display())).await.unwrap();
@@ -65,7 +65,7 @@ async fn a_file_without_tables_is_told_from_a_database_that_is_down() {
 
 /// A file without write access. Root may write to any file, so this one needs a newer SQLite for writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_is_read_only_is_named() {
+async fn a_read_only_sqlite_file_fails_writes_with_store_read_only_and_allows_reads() {
     let backend = Backend::sqlite().await;
     let key = records::make(backend.row_lock().as_ref(), 10).await;
     backend.store.close().await;

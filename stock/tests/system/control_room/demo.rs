@@ -39,7 +39,7 @@ async fn assert_sale_agrees_with_its_record(browser: &Browser) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
+async fn the_demo_page_shows_the_sale_first_and_its_buttons_kill_instances() {
     for size in [DESKTOP, super::PHONE] {
         let (_demo, browser) = open(&["--stock", "2000"], size).await;
         let shows = async |selector: &str| {
@@ -76,7 +76,7 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_the_unprotected_record_says_that_its_log_lacks_changes() {
+async fn the_demo_page_flags_unlogged_changes_only_for_the_unprotected_record() {
     let (_demo, browser) = open(&["--stock", "2000"], DESKTOP).await;
     let blue_is_sold_out =
         "document.querySelector('#records').textContent.includes('SNEAKER-GREEN')";
@@ -103,7 +103,7 @@ async fn only_the_unprotected_record_says_that_its_log_lacks_changes() {
 /// `cargo test -p stock --features server-tests --test stock-tests -- --ignored picture`
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "draws a picture, and tests nothing"]
-async fn the_picture_of_the_front_page() {
+async fn draws_the_control_room_picture_for_the_readme() {
     let (_demo, browser) = open(&[], (1_280, 875)).await;
     let failures = "['#instances .down', '#instances .writer', '#instances .forwarding', '#nodes .down']\
                     .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20\

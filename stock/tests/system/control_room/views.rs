@@ -75,7 +75,7 @@ fn assert_has(text: &str, part: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
+async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_orders() {
     let running = shop().await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
@@ -153,7 +153,7 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_chart_of_levels_is_spaced_by_time() {
+async fn the_stock_level_chart_spaces_its_points_by_time() {
     let running = shop().await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
@@ -169,7 +169,7 @@ async fn the_chart_of_levels_is_spaced_by_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_finished_order_shows_what_became_of_its_units() {
+async fn the_order_view_shows_shipped_returned_and_cancelled_units() {
     let running = shop().await;
     let post = async |verb: &str, body: Value| {
         let path = format!("/v1/orders/45/{verb}");
@@ -204,7 +204,7 @@ async fn a_finished_order_shows_what_became_of_its_units() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_view_fits_a_desktop_and_a_phone_in_the_light_and_in_the_dark() {
+async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scrolling() {
     let running = shop().await;
     let views = [
         ("search", "/#/stock?q=7", "Search for 7"),
@@ -243,7 +243,7 @@ async fn each_view_fits_a_desktop_and_a_phone_in_the_light_and_in_the_dark() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_leads_to_its_view_after_the_token_was_given() {
+async fn a_control_room_deep_link_opens_its_view_after_login() {
     let tokens = "read:only-a-storefront,monitor:the-whole-page-0";
     let running = Running::with_tokens(Mode::Service, &[], tokens).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;

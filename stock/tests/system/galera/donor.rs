@@ -7,7 +7,7 @@ use crate::support::program::Service;
 use crate::support::service::Client;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_starts_and_sells_on_a_donor() {
+async fn an_instance_starts_and_sells_on_a_galera_donor_node() {
     let backend = super::node().await;
     backend.by_hand("SET GLOBAL wsrep_desync = ON").await;
     let state = "SHOW STATUS LIKE 'wsrep_local_state_comment'";

@@ -8,7 +8,7 @@ use crate::support::program::Service;
 use crate::support::service::Client;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forty_customers_get_two_units_each_across_nodes() {
+async fn the_purchase_limit_per_customer_holds_across_galera_nodes() {
     let mut nodes = SqlServer::galera(3).await.unwrap();
     let backend = Backend::on(nodes.remove(0)).await;
     let mut services = Vec::new();

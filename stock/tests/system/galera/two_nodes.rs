@@ -8,7 +8,7 @@ use crate::support::program::Service;
 use crate::support::service::Client;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn both_nodes_are_one_database_and_may_take_the_same_number() {
+async fn two_galera_nodes_are_not_mistaken_for_different_databases() {
     let cluster = SqlServer::builder().arg("--wsrep-auto-increment-control=OFF");
     let nodes = cluster.start_galera(2).await.unwrap();
     let redis = RedisServer::start().await.unwrap();

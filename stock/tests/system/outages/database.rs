@@ -124,32 +124,32 @@ async fn survives(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_lock_survives_a_killed_database() {
+async fn the_row_lock_repository_loses_no_confirmed_change_if_the_database_is_killed() {
     let backend = Backend::own_server().await;
     survives(Outage::Killed, &backend, backend.row_lock(), 8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redlock_survives_a_killed_database() {
+async fn the_redlock_repository_loses_no_confirmed_change_if_the_database_is_killed() {
     let backend = Backend::own_server().await;
     survives(Outage::Killed, &backend, backend.redlocked(&sim_locks()), 8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_lock_survives_a_hung_database() {
+async fn the_row_lock_repository_loses_no_confirmed_change_if_the_database_hangs() {
     let backend = Backend::own_server().await;
     survives(Outage::Hung, &backend, backend.row_lock(), 8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redlock_survives_a_hung_database() {
+async fn the_redlock_repository_loses_no_confirmed_change_if_the_database_hangs() {
     let backend = Backend::own_server().await;
     survives(Outage::Hung, &backend, backend.redlocked(&sim_locks()), 8).await;
 }
 
 /// If COMMIT was sent and not answered, the server may carry it out later. Errors before COMMIT are definite.
 #[tokio::test]
-async fn only_a_commit_without_an_answer_is_unknown() {
+async fn on_a_hung_database_only_a_commit_has_an_unknown_outcome() {
     let backend = Backend::own_server().await;
     let repository = backend.row_lock();
     let (key, other) = (

@@ -106,7 +106,7 @@ fn id_of(outcome: &Outcome, case: Case) -> RequestId {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_lock_with_mariadb_killed_at_commit() {
+async fn with_row_locks_a_retried_request_applies_once_if_mariadb_dies_at_commit() {
     own_process!();
     let apart = Apart::new(Backend::own_server().await, ROW_LOCK).await;
     for case in CASES {
@@ -115,7 +115,7 @@ async fn row_lock_with_mariadb_killed_at_commit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redlock_with_mariadb_killed_at_commit() {
+async fn with_redlock_a_retried_request_applies_once_if_mariadb_dies_at_commit() {
     own_process!();
     let apart = Apart::new(Backend::own_server().await, REDLOCK).await;
     for case in CASES {

@@ -29,7 +29,7 @@ async fn a_database_whose_first_address_is_silent_is_reached_at_the_next() {
 
 /// An outage of the database is logged at its beginning and its end, not every second.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outage_is_told_once_and_so_is_its_end() {
+async fn hold_expiry_logs_a_database_outage_once_and_its_recovery_once() {
     let backend = Backend::own_server().await;
     let settings = [
         ("DATABASE_URL", &*backend.url),

@@ -139,12 +139,12 @@ async fn restored_ends_the_cursors(operator: &Operator) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_ends_the_cursors_after_a_restore_of_sqlite() {
+async fn the_documented_restore_invalidates_old_feed_cursors_on_sqlite() {
     restored_ends_the_cursors(&Operator::of_sqlite()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_ends_the_cursors_after_a_restore_of_mariadb() {
+async fn the_documented_restore_invalidates_old_feed_cursors_on_mariadb() {
     let server = SqlServer::start().await.unwrap();
     restored_ends_the_cursors(&Operator::of_new(&server).await).await;
 }

@@ -46,7 +46,7 @@ async fn rush(repositories: &[Redlocked], key: StockKey) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_instance_starves() {
+async fn no_instance_starves_when_several_contend_for_one_record() {
     let backend = Backend::mariadb().await;
     let nodes = RedisServer::fleet(5).await.unwrap();
     let mut repositories = Vec::new();

@@ -66,7 +66,7 @@ impl Figures {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn row_locks_tell_waits_commits_and_conflicts() {
+async fn row_lock_metrics_report_waits_commits_and_conflicts() {
     own_process!();
     let handle = PrometheusBuilder::new().install_recorder().unwrap();
     let backend = Backend::mariadb().await;
@@ -106,7 +106,7 @@ async fn row_locks_tell_waits_commits_and_conflicts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn redlock_tells_waits_batches_commits_and_what_becomes_of_leases() {
+async fn redlock_repository_metrics_report_waits_batches_commits_and_stale_leases() {
     own_process!();
     let handle = PrometheusBuilder::new().install_recorder().unwrap();
     let backend = Backend::mariadb().await;

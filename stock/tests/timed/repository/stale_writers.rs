@@ -110,24 +110,24 @@ async fn others_take_over(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_before_the_claim_on_mariadb() {
+async fn a_lock_holder_paused_before_claiming_its_rows_corrupts_no_stock_on_mariadb() {
     a_stopped_holder_harms_nothing(&Backend::mariadb().await, BEFORE_CLAIM).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_before_the_next_batch_on_mariadb() {
+async fn a_lock_holder_paused_between_batches_corrupts_no_stock_on_mariadb() {
     a_stopped_holder_harms_nothing(&Backend::mariadb().await, NEXT_BATCH).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_inside_the_transaction_on_mariadb() {
+async fn a_lock_holder_paused_inside_its_transaction_corrupts_no_stock_on_mariadb() {
     let backend = Backend::mariadb().await;
     a_stopped_holder_harms_nothing(&backend, WRITTEN).await;
     a_stopped_holder_harms_nothing(&backend, BEFORE_COMMIT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_with_a_request_over_several_records_on_mariadb() {
+async fn a_process_paused_during_a_multi_record_request_corrupts_no_stock_on_mariadb() {
     let backend = Backend::mariadb().await;
     for moment in [BEFORE_CLAIM, WRITTEN] {
         stopped_with(&backend, moment, 3).await;
@@ -136,7 +136,7 @@ async fn stopped_with_a_request_over_several_records_on_mariadb() {
 
 /// There is no lease to wait for. The server ends the session as early as with a lease.
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_with_row_locks_as_in_production_on_mariadb() {
+async fn a_paused_process_holding_row_locks_blocks_others_only_briefly_on_mariadb() {
     let backend = Backend::mariadb().await;
     let holder = Worker::with_row_locks(&backend.url).await;
     others_take_over(
@@ -151,7 +151,7 @@ async fn stopped_with_row_locks_as_in_production_on_mariadb() {
 
 /// A SQLite file has one writer at a time. So a process may be paused only outside of a transaction.
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_outside_of_transactions_on_sqlite() {
+async fn a_lock_holder_paused_outside_a_transaction_corrupts_no_stock_on_sqlite() {
     let backend = Backend::sqlite().await;
     for moment in [BEFORE_CLAIM, NEXT_BATCH] {
         a_stopped_holder_harms_nothing(&backend, moment).await;
@@ -159,7 +159,7 @@ async fn stopped_outside_of_transactions_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn comparing_the_fence_at_write_time_only_is_caught() {
+async fn the_planted_bug_of_checking_the_fencing_token_only_at_write_time_is_caught() {
     let backend = Backend::mariadb().await;
     // On a slow machine, the server may end the session of the paused process too early.
     for _ in 0..3 {

@@ -158,12 +158,12 @@ pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_instance_delays_the_others_once_on_mariadb() {
+async fn an_instance_paused_mid_transaction_delays_the_others_only_once_on_mariadb() {
     a_stopped_instance_delays_the_others_once(&Backend::mariadb().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_instance_delays_no_other() {
+async fn an_instance_killed_mid_transaction_does_not_delay_the_others() {
     let backend = Backend::mariadb().await;
     let Stopped {
         process,

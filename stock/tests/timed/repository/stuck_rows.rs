@@ -64,14 +64,14 @@ pub(crate) async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Ba
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn known_rows_that_get_stuck_on_mariadb() {
+async fn rows_locked_by_another_writer_delay_other_records_only_briefly_on_mariadb() {
     own_process!();
     known_rows_that_get_stuck_delay_themselves_only(&Backend::mariadb().await).await;
 }
 
 /// There are more locked rows than permits. Requests for other rows must not need one.
 #[tokio::test(flavor = "multi_thread")]
-async fn many_stuck_rows_do_not_fill_every_place() {
+async fn requests_waiting_on_many_locked_rows_do_not_starve_other_requests() {
     own_process!();
     let backend = Backend::mariadb().await;
     stock::metrics::install();

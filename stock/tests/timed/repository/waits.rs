@@ -10,7 +10,7 @@ use crate::support::records::{self, basket, lock, make_many};
 
 /// Another writer has a row locked. The basket is refused in time, and not carried out later.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_basket_that_was_given_up_is_never_carried_out() {
+async fn a_basket_that_times_out_on_a_locked_row_is_never_applied() {
     let backend = Backend::mariadb().await;
     let repository =
         Redlocked::new(backend.leased.clone(), sim_locks()).wait(Duration::from_secs(1));
@@ -36,7 +36,7 @@ async fn a_basket_that_was_given_up_is_never_carried_out() {
 /// Another writer has the row locked. Requests for other rows continue meanwhile, and this one succeeds when the row is
 /// free.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_locked_row_delays_no_other_request() {
+async fn a_locked_row_does_not_delay_requests_for_other_records() {
     let backend = Backend::mariadb().await;
     let repository = Redlocked::new(backend.leased.clone(), sim_locks());
     let (blocked, free) = (
@@ -81,7 +81,7 @@ async fn a_locked_row_delays_no_other_request() {
 
 /// A basket takes no lease, even if single changes have left one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_and_its_records_do_not_wait_for_each_other() {
+async fn baskets_and_single_changes_of_the_same_records_do_not_wait_for_each_other() {
     let backend = Backend::sqlite().await;
     let repository = Redlocked::new(backend.leased.clone(), sim_locks());
     let keys = [

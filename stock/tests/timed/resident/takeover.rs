@@ -167,21 +167,21 @@ async fn stopped_at(moment: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_is_killed_inside_its_transaction() {
+async fn redis_to_database_sync_loses_no_order_if_killed_inside_its_transaction() {
     killed_at(WRITTEN).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_is_killed_between_its_commit_and_redis() {
+async fn redis_to_database_sync_duplicates_no_order_if_killed_after_its_commit() {
     killed_at(COMMITTED).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_is_stopped_inside_its_transaction_beyond_its_lease() {
+async fn redis_to_database_sync_loses_no_order_if_paused_inside_its_transaction() {
     stopped_at(WRITTEN).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_is_stopped_between_its_commit_and_redis_beyond_its_lease() {
+async fn redis_to_database_sync_duplicates_no_order_if_paused_after_its_commit() {
     stopped_at(COMMITTED).await;
 }

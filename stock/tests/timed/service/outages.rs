@@ -13,7 +13,7 @@ use crate::support::service::{READY, Running};
 use crate::support::shop::{Shop, figure};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_lock_nodes_hold_up_writes_for_two_seconds() {
+async fn losing_the_lock_quorum_delays_writes_by_at_most_about_two_seconds() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
     for variant in 0..=8 {
@@ -37,7 +37,7 @@ async fn lost_lock_nodes_hold_up_writes_for_two_seconds() {
 
 /// Orders that wait for a row must not take all database connections. The reads must end before the orders time out.
 #[tokio::test(flavor = "multi_thread")]
-async fn waiting_writes_leave_connections_to_reads() {
+async fn writes_waiting_for_a_row_lock_leave_database_connections_for_reads() {
     let shop = Shop::open().await;
     let settings = [
         ("STOCK_REPOSITORY", "row-lock"),

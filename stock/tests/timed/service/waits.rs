@@ -11,7 +11,7 @@ use crate::support::program::Service;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_waits_as_long_as_it_asks_to() {
+async fn a_long_poll_of_the_feed_without_changes_waits_for_the_requested_time() {
     let running = Running::start().await;
     let client = &running.client;
     client.make(1, 5).await;

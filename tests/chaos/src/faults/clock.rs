@@ -244,12 +244,12 @@ mod system {
     }
 
     #[tokio::test]
-    async fn a_push_is_seen_by_the_node_that_goes_by_the_clock() {
+    async fn each_clock_fault_changes_the_time_of_its_node_and_is_undone() {
         assert_eq!(seen(true).await, [true; 4]);
     }
 
     #[tokio::test]
-    async fn a_clock_change_without_effect_is_no_fault() {
+    async fn a_clock_fault_that_does_not_reach_the_node_is_reported_as_ineffective() {
         assert_eq!(seen(false).await, [false; 4]);
     }
 }

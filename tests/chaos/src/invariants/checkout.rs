@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cart_must_replace_the_previous_one() {
+    fn the_checkout_invariant_requires_a_new_cart_to_replace_the_previous_one() {
         let call = set_cart(&[(1, 2)]);
         let difference = [(1, "unlock", 1), (2, "unlock", 1)];
         assert_eq!(order().call(&call, &difference), Ok(()));
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_payment_may_lock_only_units_that_have_expired() {
+    fn the_checkout_invariant_lets_a_payment_lock_only_expired_units() {
         assert!(order().call(&pay(), &LATE_PAYMENT).is_err());
         let mut expired = order();
         expired.expire(&[(1, "unlock", 3), (2, "unlock", 1)]);
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cancellation_must_end_all_holds_and_rule_out_a_late_payment() {
+    fn the_checkout_invariant_requires_a_cancel_to_end_all_holds_and_late_payments() {
         assert!(order().call(&Call::Cancel, &[(1, "unlock", 3)]).is_err());
         assert!(order().call(&Call::Cancel, &[(1, "unlock", 0)]).is_err());
         let mut expired = order();
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cart_that_has_not_expired_must_be_payable() {
+    fn the_checkout_invariant_forbids_rejecting_the_payment_of_an_unexpired_cart() {
         assert!(!may_reject(&pay(), "insufficient_stock", &[]));
         assert!(!may_reject(&pay(), "hold_exceeded", &[]));
     }

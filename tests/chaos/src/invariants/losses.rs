@@ -69,12 +69,12 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_answered_a_moment_before_may_be_lost() {
+    fn the_loss_invariant_excuses_only_orders_confirmed_just_before_redis_lost_data() {
         assert_eq!((lost(-110, -100), lost(-3_010, -3_000)), (0, 1));
     }
 
     #[test]
-    fn an_answer_may_be_read_when_redis_is_back() {
+    fn the_loss_invariant_excuses_a_late_response_but_not_a_request_after_recovery() {
         assert_eq!(lost(-10, AWAY + 10), 0);
         assert_eq!(
             lost(AWAY + 10, AWAY + 20),

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_has_a_record_for_each_part() {
+    fn the_exactly_once_invariant_requires_one_response_record_per_operation() {
         let record = Levels {
             key: Key::of(1),
             version: 1,
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn only_promises_may_have_an_older_version() {
+    fn the_exactly_once_invariant_allows_an_old_version_only_for_write_behind_orders() {
         let record = Levels {
             key: Key::of(1),
             version: 0,

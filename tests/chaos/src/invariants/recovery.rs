@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn work_that_is_back_in_time_goes_on() {
+    fn the_recovery_invariant_holds_if_work_resumes_within_five_seconds() {
         assert_eq!(
             check(&record(Some(Duration::from_secs(4))).finish()),
             [""; 0]
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_run_in_which_nothing_comes_back_is_broken() {
+    fn the_recovery_invariant_fails_if_work_resumes_late_or_never() {
         assert_eq!(check(&record(None).finish()).len(), 1);
         assert_eq!(
             check(&record(Some(Duration::from_secs(6))).finish()).len(),

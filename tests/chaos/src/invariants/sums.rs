@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_do_what_they_say_hold() {
+    fn the_sum_invariant_accepts_log_entries_that_match_their_levels() {
         let entries = [
             entry(1, "lock", 2, [50, 0, 0], [48, 2, 0]),
             entry(2, "add", 3, [48, 2, 0], [51, 2, 0]),
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_of_one_that_moves_two_is_broken() {
+    fn the_sum_invariant_fails_if_a_lock_of_one_unit_moves_two() {
         assert_eq!(
             broken(&[entry(1, "lock", 1, [50, 0, 0], [48, 2, 0])]),
             ["version 1 of 1/0, lock 1, makes [48, 2, 0] of [50, 0, 0]"]
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn units_without_a_source_are_broken() {
+    fn the_sum_invariant_fails_if_stock_appears_that_the_log_did_not_add() {
         let told = broken(&[entry(1, "add", 1, [50, 0, 0], [53, 0, 0])]);
         assert!(
             told.contains(&"1/0 has 53 units on hand, and by its log 51 are due".to_owned()),

@@ -9,7 +9,7 @@ use crate::support::planted::{SEEDS, caught, caught_within};
 const SHORT: Option<Duration> = Some(Duration::from_secs(4));
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_validity_counted_from_the_reply_makes_two_guards() {
+async fn chaos_catches_lease_validity_counted_from_the_reply() {
     // This scenario holds leases until their end, so a short run has few of them.
     let long = Some(Duration::from_secs(30));
     caught_within(
@@ -26,32 +26,32 @@ async fn makes_two_guards_at_a_failover(bug: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_only_one_sentinel_names_makes_two_guards() {
+async fn chaos_catches_a_client_that_trusts_a_single_sentinel() {
     makes_two_guards_at_a_failover("one-sentinel-is-enough").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_asks_the_sentinels_only_once_makes_two_guards() {
+async fn chaos_catches_a_client_that_asks_the_sentinels_only_once() {
     makes_two_guards_at_a_failover("sentinels-asked-once").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fresh_primary_that_votes_at_once_makes_two_guards() {
+async fn chaos_catches_a_newly_promoted_primary_that_votes_at_once() {
     makes_two_guards_at_a_failover("fresh-promotion-ignored").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_that_is_handed_over_again_does_not_grow() {
+async fn chaos_catches_a_handover_that_reuses_a_fencing_token() {
     caught("hand-over-repeats-token", "lock-hung", "tokens grow").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lease_that_a_reader_hands_to_a_writer_makes_two_guards() {
+async fn chaos_catches_a_reader_that_hands_its_lease_to_a_writer() {
     caught("readers-hand-over", "lock-shared", "no two valid guards").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writers_that_leave_no_mark_are_never_served() {
+async fn chaos_catches_waiting_writers_that_are_starved_by_readers() {
     caught(
         "writers-leave-no-mark",
         "lock-shared",
@@ -61,7 +61,7 @@ async fn writers_that_leave_no_mark_are_never_served() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fence_that_is_not_compared_lets_stale_writes_in() {
+async fn chaos_catches_stale_writes_when_the_fencing_token_is_ignored() {
     caught(
         "redlocked-fence-ignored",
         "stock-stale",
@@ -71,7 +71,7 @@ async fn a_fence_that_is_not_compared_lets_stale_writes_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn units_that_are_not_there_go_below_zero() {
+async fn chaos_catches_overselling_as_negative_stock() {
     caught_within(
         SHORT,
         SEEDS,
@@ -81,7 +81,7 @@ async fn units_that_are_not_there_go_below_zero() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_entry_that_is_left_out_is_missing_in_the_sum() {
+async fn chaos_catches_a_missing_entry_in_the_stock_log() {
     let invariant = "levels equal the sum of the log";
     caught_within(
         SHORT,
@@ -92,7 +92,7 @@ async fn an_entry_that_is_left_out_is_missing_in_the_sum() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_commit_that_is_answered_is_not_in_the_log() {
+async fn chaos_catches_a_lost_commit_that_is_reported_as_a_success() {
     // The bug keeps the service from looking up any COMMIT. So after its short plan, the scenario goes on cutting.
     let invariant = "every answered operation logged exactly once";
     caught_within(
@@ -104,7 +104,7 @@ async fn a_lost_commit_that_is_answered_is_not_in_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_commit_under_way_that_is_answered_is_not_in_the_log() {
+async fn chaos_catches_a_success_response_when_the_database_dies_during_commit() {
     caught(
         "redlocked-lost-commit-answered",
         "stock-commit",
@@ -114,7 +114,7 @@ async fn a_commit_under_way_that_is_answered_is_not_in_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_that_is_committed_late_is_missed_by_consumers_that_forget_gaps() {
+async fn chaos_catches_a_change_feed_that_skips_late_commits() {
     // The consumer must read during a late commit. So the database stays up, and still a round may have none.
     let invariant = "nothing odd was seen: a consumer got version";
     caught_within(
@@ -126,7 +126,7 @@ async fn a_change_that_is_committed_late_is_missed_by_consumers_that_forget_gaps
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_writes_blindly_loses_what_was_written_under_a_token() {
+async fn chaos_catches_an_rslock_client_that_writes_without_a_fencing_token() {
     let report = caught(
         "foreign-writes-blindly",
         "interop",
@@ -142,7 +142,7 @@ async fn a_client_that_writes_blindly_loses_what_was_written_under_a_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hold_that_is_kept_when_its_time_is_over_does_not_agree_with_the_log() {
+async fn chaos_catches_a_hold_that_is_kept_after_its_expiry() {
     let invariant = "holds agree with the log";
     caught_within(
         SHORT,
@@ -153,7 +153,7 @@ async fn a_hold_that_is_kept_when_its_time_is_over_does_not_agree_with_the_log()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_is_moved_in_part_is_not_whole() {
+async fn chaos_catches_an_order_that_is_only_partly_applied() {
     let invariant = "orders move as a whole: reserve";
     caught_within(
         SHORT,
@@ -164,7 +164,7 @@ async fn an_order_that_is_moved_in_part_is_not_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cart_that_is_moved_in_part_is_not_what_the_manual_says() {
+async fn chaos_catches_a_checkout_cart_that_is_only_partly_applied() {
     let invariant = "checkouts do what the manual says: other entries";
     caught_within(
         SHORT,
@@ -176,7 +176,7 @@ async fn a_cart_that_is_moved_in_part_is_not_what_the_manual_says() {
 
 /// Orders leave the stream in Redis, although the database does not have them.
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_that_are_dropped_are_missing_in_the_log() {
+async fn chaos_catches_orders_dropped_between_redis_and_the_database() {
     let invariant = "every answered order logged exactly once";
     caught_within(
         SHORT,
@@ -188,7 +188,7 @@ async fn orders_that_are_dropped_are_missing_in_the_log() {
 
 /// The same with a Redis that loses its data, which excuses only the latest orders.
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_that_are_dropped_are_not_taken_for_forgotten_ones() {
+async fn chaos_catches_dropped_orders_even_when_redis_also_loses_data() {
     caught(
         "resident-orders-dropped",
         "stock-forgetful",
@@ -198,7 +198,7 @@ async fn orders_that_are_dropped_are_not_taken_for_forgotten_ones() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_before_the_commit_breaks_the_order() {
+async fn chaos_catches_a_response_sent_before_the_commit() {
     // Without HTTP, because a service cannot respond without a record, and buyers would retry for a long time.
     let invariant = "real time agrees with versions";
     caught_within(

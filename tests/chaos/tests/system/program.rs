@@ -49,7 +49,7 @@ fn kept(reports: &Path) -> (PathBuf, Value) {
 }
 
 #[test]
-fn the_list_names_every_scenario() {
+fn chaos_list_prints_every_scenario() {
     let output = chaos(&["list"]).output().unwrap();
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     let listed = said(&output);
@@ -64,7 +64,7 @@ fn the_list_names_every_scenario() {
 }
 
 #[test]
-fn a_scenario_that_there_is_not_is_told_which_there_are() {
+fn an_unknown_chaos_scenario_is_rejected_with_the_list_of_scenarios() {
     let output = chaos(&["run", "--scenario", "lock-hanged"])
         .output()
         .unwrap();
@@ -80,7 +80,7 @@ fn a_scenario_that_there_is_not_is_told_which_there_are() {
 }
 
 #[test]
-fn what_cannot_be_meant_is_refused() {
+fn chaos_run_rejects_missing_or_invalid_arguments() {
     for (args, part) in [
         (&["run"][..], "--scenario"),
         (
@@ -109,7 +109,7 @@ fn what_cannot_be_meant_is_refused() {
 }
 
 #[test]
-fn a_round_whose_servers_do_not_start_is_kept_and_says_why() {
+fn a_chaos_round_whose_servers_do_not_start_keeps_a_failure_report() {
     let (reports, empty) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let mut command = chaos(&["run", "--scenario", "lock-hung", "--seed", "5", "--reports"]);
     // There are neither servers nor a container engine.
@@ -146,7 +146,7 @@ fn a_round_whose_servers_do_not_start_is_kept_and_says_why() {
 }
 
 #[test]
-fn a_round_that_fails_is_kept_and_its_command_does_the_same_again() {
+fn the_replay_command_of_a_failed_chaos_round_injects_the_same_faults() {
     let (reports, again) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let args = [
         "run",
@@ -181,7 +181,7 @@ fn a_round_that_fails_is_kept_and_its_command_does_the_same_again() {
 }
 
 #[test]
-fn a_round_that_passes_says_so() {
+fn a_passing_chaos_round_exits_with_zero_and_writes_a_passed_report() {
     let reports = TempDir::new().unwrap();
     let output = chaos(&["run", "--scenario", "lock-hung", "--seed", "2", "--reports"])
         .arg(reports.path())

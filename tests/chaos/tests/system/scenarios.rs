@@ -39,7 +39,7 @@ scenarios! {
 }
 
 #[test]
-fn every_scenario_has_its_test() {
+fn every_chaos_scenario_has_a_test() {
     let tested = [
         TESTED,
         containers::scenarios::TESTED,

@@ -6,7 +6,7 @@ use crate::support::planted::caught_within;
 
 /// Each of these bugs has its own check. One round shows that all of them can fail.
 #[tokio::test(flavor = "multi_thread")]
-async fn memory_tasks_and_connections_that_are_lost_and_a_queue_without_an_end_are_seen() {
+async fn chaos_catches_memory_task_and_connection_leaks_and_an_unbounded_queue() {
     let bugs = "service-leaks-memory,service-leaks-tasks,service-leaks-connections,service-queue-unbounded";
     // Long enough for faults of a node and of the database.
     let length = Some(Duration::from_secs(9));
@@ -28,7 +28,7 @@ async fn memory_tasks_and_connections_that_are_lost_and_a_queue_without_an_end_a
 
 /// The service stalls between the first and the last fault, and never recovers.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_that_stalls_does_not_go_on_and_its_throughput_is_missed() {
+async fn chaos_catches_a_service_that_stalls_and_never_regains_its_throughput() {
     let report = caught_within(None, 1, ("redlocked-stalls", "load", "work goes on"))
         .await
         .to_string();

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_without_its_end_does_not_swallow_the_next_one() {
+    fn a_generated_table_without_an_end_marker_does_not_swallow_the_next_one() {
         let text = "<!-- generated: a -->\nprose\n<!-- generated: b -->\nrows\n<!-- end -->\n";
         assert_eq!(place_of("a", text), None);
         assert_eq!(
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn cells_cannot_break_their_table() {
+    fn markdown_characters_in_table_cells_are_escaped() {
         assert_eq!(escaped("a|b\n[c] <d> `[e]`"), r"a\|b \[c\] \<d> `[e]`");
     }
 }

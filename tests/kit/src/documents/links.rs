@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_of_broken_link_is_found() {
+    fn the_link_checker_finds_each_kind_of_broken_markdown_link() {
         let document = Document {
             path: root().join("redlock/README.md"),
             text: "[a](Cargo.toml) [b](#redlock) [c](https://example.org/none)\n\

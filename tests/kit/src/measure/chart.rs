@@ -121,7 +121,7 @@ fn figures(sheet: &Sheet, bars: &[Bar], panel: &Panel) -> io::Result<Vec<Vec<f64
 }
 
 #[test]
-fn bars_have_one_scale_and_a_missing_rate_is_an_error() {
+fn chart_bars_share_one_scale_and_a_missing_measurement_is_an_error() {
     const RATE: super::Measure = super::Measure::new("rate", super::Unit::Number);
     const ROWS: &[Row] = &[Row::new("", "hot", RATE), Row::new("", "cold", RATE)];
     let columns = ["ours", "theirs"].map(|contender| Column {

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ratio_is_the_median_of_the_rounds() {
+    fn a_benchmark_ratio_is_the_median_of_the_ratios_per_round() {
         let rate = Measure::new("rate", Unit::Number);
         let mut sheet = Sheet::default();
         for (ours, theirs) in [(900.0, 100.0), (9_900.0, 200.0), (1_500.0, 500.0)] {
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_even_number_of_rounds_has_two_in_the_middle() {
+    fn the_median_of_an_even_count_is_the_mean_of_the_two_middle_values() {
         let rounds = [1.0, 4.0, f64::NAN, 9.0, 2.0];
         assert_eq!(median(&sorted(rounds.into_iter())), Some(3.0));
         assert_eq!(median(&[]), None);

@@ -93,7 +93,7 @@ impl Table<'_> {
 }
 
 #[test]
-fn a_table_has_only_what_was_measured() {
+fn a_benchmark_table_omits_rows_and_columns_without_measurements() {
     let rate = Measure::new("rate", super::Unit::Number);
     let wait = Measure::new("wait", super::Unit::Seconds);
     let columns = ["ours", "theirs"].map(|contender| Column {

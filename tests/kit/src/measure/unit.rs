@@ -46,7 +46,7 @@ fn number(value: f64) -> String {
 }
 
 #[test]
-fn figures_are_rounded_and_get_a_fitting_unit() {
+fn benchmark_figures_are_rounded_and_get_a_fitting_unit() {
     let times = [0.000_36, 0.001_674, 0.010_94, 2.9].map(|time| Unit::Seconds.show(time));
     assert_eq!(times, ["360 µs", "1.67 ms", "10.9 ms", "2.90 s"]);
     let numbers = [0.0, 847.2, 1_309.0, 1_114_176.0].map(number);

@@ -4,7 +4,7 @@ use super::listed;
 use crate::support::owner::{Owner, within_seconds};
 
 #[test]
-fn after_the_owner_is_killed() {
+fn no_test_container_remains_after_its_owner_process_is_killed() {
     assert!(
         testkit::containers_available(),
         "needs an engine with redis:7 and mysql:9"

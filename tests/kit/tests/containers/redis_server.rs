@@ -6,7 +6,7 @@ use tokio::runtime::Runtime;
 use super::listed;
 
 #[tokio::test]
-async fn a_restart_keeps_the_data_or_not_on_the_same_port() {
+async fn a_redis_container_restarts_with_or_without_its_data_as_requested() {
     let builder = RedisServer::builder().persistent(true);
     let server = builder.start_container().await.unwrap();
     server.command(&["SET", "key", "1"]).await.unwrap();
@@ -17,7 +17,7 @@ async fn a_restart_keeps_the_data_or_not_on_the_same_port() {
 }
 
 #[test]
-fn a_server_that_outlives_its_runtime_is_removed() {
+fn a_redis_container_dropped_after_its_runtime_is_removed() {
     let runtime = Runtime::new().unwrap();
     let server = runtime
         .block_on(RedisServer::builder().start_container())

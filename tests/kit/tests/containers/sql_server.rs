@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use super::listed;
 
 #[tokio::test]
-async fn mysql9_survives_its_faults_on_the_same_port() {
+async fn a_mysql9_container_keeps_its_data_and_port_through_pause_kill_and_restart() {
     let server = SqlServer::container_mysql9().await.unwrap();
     let port = server.port();
     let ours = format!("name=testkit-{}-{port}", std::process::id());
@@ -72,7 +72,7 @@ async fn mysql9_survives_its_faults_on_the_same_port() {
 }
 
 #[tokio::test]
-async fn a_server_that_ends_at_its_start_shows_its_log() {
+async fn the_error_of_an_sql_container_that_exits_at_startup_includes_its_log() {
     let error = SqlServer::builder()
         .arg("--no-such-option")
         .start_container()

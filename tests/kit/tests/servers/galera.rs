@@ -5,7 +5,7 @@ use testkit::SqlServer;
 use super::nothing_left::{Traces, serving};
 
 #[tokio::test]
-async fn each_node_has_the_writes_of_all_and_nothing_is_left() {
+async fn a_galera_test_cluster_replicates_all_writes_and_is_removed_on_drop() {
     let nodes = SqlServer::galera(3).await.unwrap();
     let table = "CREATE TABLE ports (port INT PRIMARY KEY)";
     nodes[0].query("test", table).await.unwrap();

@@ -3,7 +3,7 @@
 use testkit::{FaultError, RedisServer, Reply, SqlServer, StartError};
 
 #[tokio::test]
-async fn a_named_redis_is_used_and_not_hurt() {
+async fn an_external_redis_given_by_url_is_used_but_never_killed() {
     let real = RedisServer::builder()
         .arg("--requirepass")
         .arg("secret")
@@ -31,7 +31,7 @@ async fn a_named_redis_is_used_and_not_hurt() {
 }
 
 #[tokio::test]
-async fn a_named_database_is_used_and_not_hurt() {
+async fn an_external_database_given_by_url_is_used_but_never_restarted() {
     let real = SqlServer::start().await.unwrap();
     let sql = "CREATE USER u@'127.0.0.1' IDENTIFIED BY 'secret'";
     real.query("", sql).await.unwrap();
@@ -59,7 +59,7 @@ async fn a_named_database_is_used_and_not_hurt() {
 }
 
 #[test]
-fn a_url_that_cannot_be_read_is_shown() {
+fn an_invalid_url_for_an_external_test_server_is_rejected() {
     for url in ["", "localhost:6379", "http://127.0.0.1"] {
         assert!(
             matches!(RedisServer::named(url), Err(StartError::Named { .. })),

@@ -12,7 +12,7 @@ use testkit::{RedisServer, SqlServer};
 use crate::support::owner::{Owner, working_in};
 
 #[tokio::test]
-async fn after_a_drop() {
+async fn dropped_test_servers_leave_no_process_or_folder() {
     let redis = RedisServer::start().await.unwrap();
     let paused = RedisServer::start().await.unwrap();
     let sql = SqlServer::start().await.unwrap();
@@ -24,7 +24,7 @@ async fn after_a_drop() {
 }
 
 #[test]
-fn after_a_panic() {
+fn a_test_server_leaves_no_process_or_folder_after_a_panic() {
     let (sender, receiver) = std::sync::mpsc::channel();
     let panicked = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -42,14 +42,14 @@ fn after_a_panic() {
 }
 
 #[test]
-fn after_the_owner_is_killed() {
+fn test_servers_are_removed_after_their_owner_process_is_killed() {
     let owner = Owner::start("wait");
     owner.kill();
     owner.leaves_nothing();
 }
 
 #[test]
-fn after_the_owner_is_interrupted() {
+fn test_servers_are_removed_after_their_owner_process_gets_ctrl_c() {
     let owner = Owner::start("wait");
     // Like Ctrl-C in a terminal, which goes to all processes in the foreground.
     kill_process_group(Pid::from_child(&owner.child), Signal::INT).unwrap();
@@ -57,18 +57,18 @@ fn after_the_owner_is_interrupted() {
 }
 
 #[test]
-fn after_the_owner_aborts() {
+fn test_servers_are_removed_after_their_owner_process_aborts() {
     Owner::start("abort").leaves_nothing();
 }
 
 #[test]
-fn after_the_owner_exits_without_dropping_anything() {
+fn test_servers_are_removed_after_their_owner_exits_without_dropping_them() {
     Owner::start("exit").leaves_nothing();
 }
 
 /// The owner may die between the start of a server and its report to the reaper.
 #[test]
-fn after_the_owner_is_killed_while_it_starts_servers() {
+fn test_servers_are_removed_if_their_owner_is_killed_while_starting_them() {
     for delay in (0..40).step_by(4) {
         let owner = Owner::start("storm");
         std::thread::sleep(Duration::from_millis(delay));

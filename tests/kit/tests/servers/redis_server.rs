@@ -12,7 +12,7 @@ async fn set(server: &RedisServer, key: &str) {
 }
 
 #[tokio::test]
-async fn a_server_answers_and_has_its_own_data() {
+async fn each_test_redis_responds_to_commands_and_has_its_own_data() {
     let (one, two) = (
         RedisServer::start().await.unwrap(),
         RedisServer::start().await.unwrap(),
@@ -33,7 +33,7 @@ async fn a_server_answers_and_has_its_own_data() {
 }
 
 #[tokio::test]
-async fn a_fleet_is_as_many_different_servers_as_asked_for() {
+async fn a_redis_fleet_has_the_requested_number_of_distinct_servers() {
     let fleet = RedisServer::fleet(5).await.unwrap();
     let mut ports: Vec<_> = fleet.iter().map(RedisServer::port).collect();
     ports.sort_unstable();
@@ -42,7 +42,7 @@ async fn a_fleet_is_as_many_different_servers_as_asked_for() {
 }
 
 #[tokio::test]
-async fn a_killed_server_refuses_connections() {
+async fn a_killed_test_redis_gives_connection_refused() {
     let server = RedisServer::start().await.unwrap();
     server.kill().await.unwrap();
     let error = server.command(&["PING"]).await.unwrap_err();
@@ -53,7 +53,7 @@ async fn a_killed_server_refuses_connections() {
 }
 
 #[tokio::test]
-async fn a_paused_server_answers_nothing_and_later_what_arrived_meanwhile() {
+async fn a_paused_test_redis_responds_only_after_it_is_resumed() {
     let server = RedisServer::start().await.unwrap();
     server.pause().await.unwrap();
     let addr = server.addr();
@@ -65,7 +65,7 @@ async fn a_paused_server_answers_nothing_and_later_what_arrived_meanwhile() {
 }
 
 #[tokio::test]
-async fn restarted_empty_it_has_no_keys() {
+async fn a_test_redis_restarted_empty_has_no_keys_and_the_same_port() {
     for persistent in [false, true] {
         let server = RedisServer::builder()
             .persistent(persistent)
@@ -82,7 +82,7 @@ async fn restarted_empty_it_has_no_keys() {
 }
 
 #[tokio::test]
-async fn restarted_with_data_it_has_its_keys_also_from_killed_and_paused() {
+async fn a_test_redis_restarted_with_data_keeps_its_keys_even_after_kill_or_pause() {
     let server = RedisServer::builder()
         .persistent(true)
         .start()
@@ -100,7 +100,7 @@ async fn restarted_with_data_it_has_its_keys_also_from_killed_and_paused() {
 }
 
 #[tokio::test]
-async fn without_persistence_there_is_no_data_to_restart_with() {
+async fn restarting_a_test_redis_with_data_fails_without_persistence() {
     let server = RedisServer::start().await.unwrap();
     assert!(matches!(
         server.restart(Restart::WithData).await,
@@ -113,7 +113,7 @@ async fn without_persistence_there_is_no_data_to_restart_with() {
 }
 
 #[tokio::test]
-async fn a_password_is_asked_from_others_and_sent_by_us() {
+async fn a_test_redis_with_a_password_requires_it_and_its_handle_logs_in() {
     let server = RedisServer::builder()
         .arg("--requirepass")
         .arg("secret")
@@ -130,7 +130,7 @@ async fn a_password_is_asked_from_others_and_sent_by_us() {
 }
 
 #[tokio::test]
-async fn a_setting_that_the_server_refuses_is_shown_in_its_words() {
+async fn the_start_error_of_a_test_redis_names_the_rejected_setting() {
     let error = RedisServer::builder()
         .arg("--no-such-setting")
         .arg("1")
@@ -141,7 +141,7 @@ async fn a_setting_that_the_server_refuses_is_shown_in_its_words() {
 }
 
 #[tokio::test]
-async fn restarted_with_much_data_it_is_ready_when_all_of_it_is_read() {
+async fn restarting_a_test_redis_waits_until_all_its_data_is_loaded() {
     let slow = RedisServer::builder()
         .persistent(true)
         .arg("--key-load-delay")

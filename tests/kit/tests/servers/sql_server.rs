@@ -33,7 +33,7 @@ async fn assert_has_the_row(server: &SqlServer) {
 }
 
 #[tokio::test]
-async fn a_server_answers_and_makes_databases() {
+async fn a_test_sql_server_runs_queries_and_creates_databases() {
     let server = SqlServer::start().await.unwrap();
     assert_eq!(
         server.url("test"),
@@ -49,7 +49,7 @@ async fn a_server_answers_and_makes_databases() {
 }
 
 #[tokio::test]
-async fn restarted_it_has_its_rows_also_from_killed_and_paused() {
+async fn a_restarted_test_sql_server_keeps_its_rows_even_after_kill_or_pause() {
     let server = with_a_row().await;
     server.restart().await.unwrap();
     assert_has_the_row(&server).await;
@@ -67,7 +67,7 @@ async fn restarted_it_has_its_rows_also_from_killed_and_paused() {
 }
 
 #[tokio::test]
-async fn a_paused_server_answers_nothing_and_later_what_arrived_meanwhile() {
+async fn a_paused_test_sql_server_responds_only_after_it_is_resumed() {
     let server = std::sync::Arc::new(with_a_row().await);
     server.pause().await.unwrap();
     let asking = std::sync::Arc::clone(&server);

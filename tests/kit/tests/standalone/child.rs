@@ -9,7 +9,7 @@ fn shell(script: &str) -> Child {
 }
 
 #[tokio::test]
-async fn the_output_has_the_unread_lines_and_the_whole_log() {
+async fn the_output_of_a_child_process_has_its_unread_stdout_and_all_its_stderr() {
     let child =
         shell("read word; echo noise; echo got $word; cat; echo rest; echo bye >&2; exit 3");
     child.say("hello").await.unwrap();
@@ -21,7 +21,7 @@ async fn the_output_has_the_unread_lines_and_the_whole_log() {
 }
 
 #[tokio::test]
-async fn each_line_of_the_log_is_found_once() {
+async fn waiting_for_a_log_line_of_a_child_process_returns_each_match_once() {
     let child = shell("printf 'step 1\\nnoise\\nstep 2\\n' >&2");
     assert_eq!(child.logged("step", PATIENCE).await.unwrap(), "step 1");
     assert_eq!(child.logged("step", PATIENCE).await.unwrap(), "step 2");

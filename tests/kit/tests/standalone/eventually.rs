@@ -14,7 +14,7 @@ async fn eventually_waits_until_the_condition_holds() {
 
 #[tokio::test]
 #[should_panic(expected = "standalone/eventually.rs")]
-async fn eventually_gives_up_and_names_the_line() {
+async fn eventually_panics_on_timeout_with_the_location_of_its_caller() {
     let never = eventually_within(Duration::from_millis(20), || async { false });
     tokio::time::timeout(PATIENCE, never).await.unwrap();
 }

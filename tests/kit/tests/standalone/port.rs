@@ -5,7 +5,7 @@ use std::net::UdpSocket;
 use testkit::Port;
 
 #[test]
-fn a_port_is_free_and_below_the_ephemeral_ones_and_claimed() {
+fn a_test_port_is_free_below_the_ephemeral_range_and_reserved_until_dropped() {
     let port = Port::draw().unwrap();
     assert!((10_000..=30_000).contains(&port.number()));
     std::net::TcpListener::bind(port.addr()).unwrap();

@@ -21,7 +21,7 @@ async fn nothing_arrives(stream: &mut TcpStream) {
 }
 
 #[tokio::test]
-async fn forwards_both_ways_and_passes_the_end_on() {
+async fn the_proxy_forwards_both_directions_and_passes_on_a_half_close() {
     let Line {
         proxy: _proxy,
         mut client,
@@ -41,7 +41,7 @@ async fn forwards_both_ways_and_passes_the_end_on() {
 }
 
 #[tokio::test]
-async fn a_black_hole_holds_everything_and_loses_nothing() {
+async fn a_black_hole_proxy_holds_back_all_bytes_and_delivers_them_later() {
     let Line {
         proxy,
         mut client,
@@ -58,7 +58,7 @@ async fn a_black_hole_holds_everything_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn a_connection_made_in_a_black_hole_waits() {
+async fn a_connection_to_a_black_hole_proxy_waits_until_forwarding_resumes() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy = Proxy::start(listener.local_addr().unwrap()).await;
     proxy.set(Mode::BlackHole);
@@ -74,7 +74,7 @@ async fn a_connection_made_in_a_black_hole_waits() {
 }
 
 #[tokio::test]
-async fn one_way_black_holes_hold_one_way() {
+async fn a_one_way_black_hole_proxy_holds_back_only_that_direction() {
     let Line {
         proxy,
         mut client,
@@ -94,7 +94,7 @@ async fn one_way_black_holes_hold_one_way() {
 }
 
 #[tokio::test]
-async fn a_reset_breaks_both_sides_also_in_a_black_hole() {
+async fn a_proxy_reset_breaks_both_sides_even_in_black_hole_mode() {
     for mode in [Mode::Forward, Mode::BlackHole] {
         let Line {
             proxy,
@@ -111,7 +111,7 @@ async fn a_reset_breaks_both_sides_also_in_a_black_hole() {
 }
 
 #[tokio::test]
-async fn dropped_it_closes_port_and_connections() {
+async fn a_dropped_proxy_closes_its_port_and_connections() {
     let Line {
         proxy,
         mut client,
@@ -125,7 +125,7 @@ async fn dropped_it_closes_port_and_connections() {
 }
 
 #[tokio::test]
-async fn each_connection_has_its_own_hook_which_changes_bytes_and_closes() {
+async fn each_proxy_connection_has_its_own_hook_that_can_change_bytes_and_close() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut number = b'0';
     let hook = move |direction, bytes: &mut Vec<u8>| {

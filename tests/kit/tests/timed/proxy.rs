@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use crate::support::line::{Line, arrives, line};
 
 #[tokio::test]
-async fn a_delay_comes_once_each_way_and_does_not_add_up() {
+async fn a_proxy_delay_applies_once_per_direction_and_does_not_accumulate() {
     let mut line = line().await;
     let delay = Duration::from_millis(100);
     line.proxy.set(Mode::Delay(delay));
@@ -48,7 +48,7 @@ async fn fastest_round_trip(line: &mut Line, mode: Mode) -> Duration {
 /// With the timers of tokio, the proxy would add about two milliseconds.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs timer descriptors")]
-async fn a_distance_of_a_millisecond_adds_a_millisecond_to_a_round_trip() {
+async fn a_proxy_latency_of_one_millisecond_adds_about_that_to_a_round_trip() {
     let mut line = line().await;
     let distance = Duration::from_millis(1);
     let direct = fastest_round_trip(&mut line, Mode::Forward).await;

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_default_belongs_to_the_flag_above_it() {
+    fn the_help_parser_assigns_each_default_to_the_flag_above_it() {
         let help = "\
 Options:
   -t, --ttl <TIME>
@@ -69,7 +69,7 @@ Options:
     }
 
     #[test]
-    fn only_the_wording_of_a_phrase_may_change() {
+    fn the_release_check_allows_a_reworded_flag_default_but_no_changed_value() {
         assert!(are_same("5 for each buyer", "5 per buyer"));
         assert!(!are_same("5 for each buyer", "6 for each buyer"));
         assert!(!are_same("on", "off"));

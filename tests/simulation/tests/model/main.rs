@@ -40,25 +40,25 @@ fn exhaust<const C: usize>(model: &Protocol<C>) -> usize {
 // The tests check the numbers of states, so that they notice a model that was reduced by mistake.
 
 #[test]
-fn two_clients_whose_keys_vanish_at_any_moment() {
+fn the_lock_model_is_safe_for_two_clients_whose_keys_vanish_at_any_moment() {
     let model = Protocol::<2>::new(Timing::AnyMoment).attempts(3).crashes(1);
     assert_eq!(exhaust(&model), 3_980_632);
 }
 
 #[test]
-fn two_clients_whose_keys_last_as_long_as_they_should() {
+fn the_lock_model_is_safe_for_two_clients_whose_keys_expire_on_time() {
     let model = Protocol::<2>::new(Timing::Leases).attempts(2).crashes(1);
     assert_eq!(exhaust(&model), 543_843);
 }
 
 #[test]
-fn three_clients_whose_keys_vanish_at_any_moment() {
+fn the_lock_model_is_safe_for_three_clients_whose_keys_vanish_at_any_moment() {
     let model = Protocol::<3>::new(Timing::AnyMoment).attempts(3).crashes(0);
     assert_eq!(exhaust(&model), 3_666_322);
 }
 
 #[test]
-fn a_reader_and_a_writer_that_waits() {
+fn in_the_lock_model_no_reader_overtakes_a_waiting_writer() {
     let model = Protocol::<2>::new(Timing::AnyMoment)
         .without_tokens()
         .attempts(3)
@@ -69,7 +69,7 @@ fn a_reader_and_a_writer_that_waits() {
 }
 
 #[test]
-fn leases_of_two_readers_and_a_writer() {
+fn in_the_lock_model_two_readers_share_a_lock_and_exclude_a_writer() {
     let model = Protocol::<3>::new(Timing::Leases)
         .without_tokens()
         .attempts(3)
@@ -79,7 +79,7 @@ fn leases_of_two_readers_and_a_writer() {
 }
 
 #[test]
-fn tokens_of_a_reader_and_a_writer() {
+fn in_the_lock_model_fencing_tokens_of_a_reader_and_a_writer_are_ordered() {
     let model = Protocol::<2>::new(Timing::AnyMoment)
         .attempts(3)
         .crashes(0)
@@ -95,7 +95,7 @@ fn tokens_of_a_reader_and_a_writer() {
 
 #[test]
 #[ignore = "takes minutes and gigabytes"]
-fn bigger_tokens_of_two_readers_and_a_writer() {
+fn bigger_lock_model_orders_the_fencing_tokens_of_two_readers_and_a_writer() {
     let model = Protocol::<3>::new(Timing::AnyMoment)
         .attempts(3)
         .crashes(0)
@@ -111,20 +111,20 @@ fn bigger_tokens_of_two_readers_and_a_writer() {
 
 #[test]
 #[ignore = "takes minutes and gigabytes"]
-fn bigger_three_clients_and_a_crash() {
+fn bigger_lock_model_is_safe_for_three_clients_and_a_crash() {
     let model = Protocol::<3>::new(Timing::AnyMoment).attempts(3).crashes(1);
     assert_eq!(exhaust(&model), 12_164_260);
 }
 
 #[test]
 #[ignore = "takes minutes and gigabytes"]
-fn bigger_two_clients_with_leases_and_three_attempts() {
+fn bigger_lock_model_is_safe_for_two_clients_with_leases_and_three_attempts() {
     let model = Protocol::<2>::new(Timing::Leases).attempts(3).crashes(0);
     assert_eq!(exhaust(&model), 12_940_296);
 }
 
 #[test]
-fn without_the_write_back_it_fails() {
+fn the_model_checker_catches_a_missing_token_write_back() {
     refute(
         Protocol::<2>::new(Timing::AnyMoment).with(Flaw::NoWriteBack),
         ORDERED,
@@ -136,7 +136,7 @@ fn without_the_write_back_it_fails() {
 }
 
 #[test]
-fn a_write_back_to_nodes_that_are_not_held_fails() {
+fn the_model_checker_catches_a_token_write_back_to_nodes_without_the_lock() {
     refute(
         Protocol::<2>::new(Timing::AnyMoment).with(Flaw::RaisesUnheld),
         DISTINCT,
@@ -145,7 +145,7 @@ fn a_write_back_to_nodes_that_are_not_held_fails() {
 
 /// A late grant may be larger than the token.
 #[test]
-fn a_write_back_to_nodes_that_were_not_heard_of_fails() {
+fn the_model_checker_catches_a_token_write_back_to_nodes_that_have_not_replied() {
     refute(
         Protocol::<2>::new(Timing::AnyMoment).with(Flaw::RaisesUnheard),
         DISTINCT,
@@ -153,7 +153,7 @@ fn a_write_back_to_nodes_that_were_not_heard_of_fails() {
 }
 
 #[test]
-fn a_validity_counted_from_the_answer_fails() {
+fn the_model_checker_catches_lease_validity_counted_from_the_reply() {
     refute(
         Protocol::<2>::new(Timing::Leases).with(Flaw::CountsFromAnswer),
         EXCLUSIVE,
@@ -161,7 +161,7 @@ fn a_validity_counted_from_the_answer_fails() {
 }
 
 #[test]
-fn readers_that_join_a_writer_fail() {
+fn the_model_checker_catches_readers_that_join_the_lock_of_a_writer() {
     refute(
         Protocol::<2>::new(Timing::Leases)
             .without_tokens()
@@ -172,7 +172,7 @@ fn readers_that_join_a_writer_fail() {
 }
 
 #[test]
-fn a_reader_that_takes_the_others_along_when_it_leaves_fails() {
+fn the_model_checker_catches_a_reader_whose_release_removes_all_readers() {
     let model = Protocol::<3>::new(Timing::Leases)
         .without_tokens()
         .crashes(0);
@@ -180,7 +180,7 @@ fn a_reader_that_takes_the_others_along_when_it_leaves_fails() {
 }
 
 #[test]
-fn readers_that_do_not_wait_behind_a_writer_fail() {
+fn the_model_checker_catches_readers_that_overtake_a_waiting_writer() {
     refute(
         Protocol::<2>::new(Timing::AnyMoment)
             .readers(1)
@@ -191,7 +191,7 @@ fn readers_that_do_not_wait_behind_a_writer_fail() {
 }
 
 #[test]
-fn readers_that_write_no_token_back_fail() {
+fn the_model_checker_catches_readers_that_skip_the_token_write_back() {
     refute(
         Protocol::<2>::new(Timing::AnyMoment)
             .readers(1)

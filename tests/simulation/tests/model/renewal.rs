@@ -31,39 +31,39 @@ fn untimed() -> Renewals<3> {
 // The tests check the numbers of states, so that they notice a model that was reduced by mistake.
 
 #[test]
-fn two_renewals_of_keys_that_last_as_long_as_they_should() {
+fn the_model_is_safe_for_two_renewals_of_keys_that_expire_on_time() {
     assert_eq!(exhaust(&timed().renewals(2).tokens(), &[]), 371_743);
 }
 
 #[test]
-fn two_renewals_of_keys_that_vanish_at_any_moment() {
+fn the_model_is_safe_for_two_renewals_of_keys_that_vanish_at_any_moment() {
     assert_eq!(exhaust(&untimed().renewals(2), &[]), 261_463);
 }
 
 #[test]
-fn tokens_of_one_renewal_of_keys_that_vanish_at_any_moment() {
+fn the_model_keeps_tokens_safe_over_one_renewal_of_keys_that_vanish_early() {
     assert_eq!(exhaust(&untimed().tokens(), &[]), 40_984);
 }
 
 #[test]
-fn two_renewals_and_a_restart() {
+fn the_model_is_safe_for_two_renewals_and_a_node_restart() {
     assert_eq!(exhaust(&timed().renewals(2).restarts(1), &[]), 795_956);
 }
 
 #[test]
 #[ignore = "takes long"]
-fn bigger_three_renewals_of_keys_that_last_as_long_as_they_should() {
+fn bigger_model_is_safe_for_three_renewals_of_keys_that_expire_on_time() {
     assert_eq!(exhaust(&timed().renewals(3), &[]), 3_748_716);
 }
 
 #[test]
 #[ignore = "takes long"]
-fn bigger_tokens_of_two_renewals_of_keys_that_vanish_at_any_moment() {
+fn bigger_model_keeps_tokens_safe_over_two_renewals_of_keys_that_vanish_early() {
     assert_eq!(exhaust(&untimed().renewals(2).tokens(), &[]), 1_662_689);
 }
 
 #[test]
-fn a_heal_before_a_quorum_has_extended_fails() {
+fn the_model_checker_catches_a_heal_before_a_quorum_has_extended() {
     refute(
         untimed().renewals(2).with(Flaw::HealsBeforeQuorum),
         STAYS_LOST,
@@ -71,56 +71,56 @@ fn a_heal_before_a_quorum_has_extended_fails() {
 }
 
 #[test]
-fn a_heal_that_overwrites_another_key_fails() {
+fn the_model_checker_catches_a_heal_that_overwrites_the_key_of_another_client() {
     refute(timed().renewals(2).with(Flaw::HealOverwrites), EXCLUSIVE);
 }
 
 #[test]
-fn a_heal_that_lowers_a_counter_fails() {
+fn the_model_checker_catches_a_heal_that_lowers_a_token_counter() {
     refute(untimed().tokens().with(Flaw::HealLowersCounter), RECORDED);
 }
 
 #[test]
-fn an_extension_that_sets_a_missing_key_fails() {
+fn the_model_checker_catches_an_extension_that_recreates_a_missing_key() {
     refute(untimed().with(Flaw::ExtensionSetsMissingKey), STAYS_LOST);
 }
 
 #[test]
-fn an_extension_that_ignores_the_value_fails() {
+fn the_model_checker_catches_an_extension_that_ignores_the_lock_value() {
     refute(timed().with(Flaw::ExtendsAnyValue), EXCLUSIVE);
 }
 
 /// This needs five nodes. Of three nodes at least two grant, and a majority of two is still two.
 #[test]
-fn a_quorum_over_the_nodes_that_first_granted_fails() {
+fn the_model_checker_catches_a_renewal_quorum_of_only_the_granting_nodes() {
     let model = Renewals::<5>::new(Timing::Leases);
     refute(model.with(Flaw::QuorumOverGranted), EXCLUSIVE);
 }
 
 #[test]
-fn a_quorum_over_the_nodes_that_answered_fails() {
+fn the_model_checker_catches_a_renewal_quorum_of_only_the_responding_nodes() {
     refute(timed().with(Flaw::QuorumOverAnswered), EXCLUSIVE);
 }
 
 #[test]
-fn a_validity_counted_from_the_answer_fails() {
+fn the_model_checker_catches_renewal_validity_counted_from_the_reply() {
     refute(timed().with(Flaw::CountsFromAnswer), EXCLUSIVE);
 }
 
 #[test]
-fn a_renewal_after_the_deadline_fails() {
+fn the_model_checker_catches_a_renewal_after_the_deadline() {
     refute(timed().with(Flaw::RenewsAfterDeadline), STAYS_LOST);
 }
 
 #[test]
-fn a_restarted_node_that_votes_at_once_fails() {
+fn the_model_checker_catches_a_restarted_node_that_votes_at_once() {
     refute(timed().restarts(1).with(Flaw::NoRestartGuard), EXCLUSIVE);
 }
 
 /// A node grants the lock to B, restarts, and is then healed by A. So the node counts for both
 /// clients: in the slow acquisition of B, and in the next renewal of A.
 #[test]
-fn a_heal_of_a_restarted_node_by_a_lease_that_ends_before_its_guard_fails() {
+fn the_model_checker_catches_a_heal_of_a_restarted_node_that_comes_too_early() {
     let model = timed().renewals(2).restarts(1);
     refute(model.with(Flaw::HealsRestartedNodeAtOnce), EXCLUSIVE);
 }
@@ -130,7 +130,7 @@ fn a_heal_of_a_restarted_node_by_a_lease_that_ends_before_its_guard_fails() {
 
 /// A node loses the key of A early, and B acquires. Then a late heal gives A a quorum again.
 #[test]
-fn a_late_heal_can_hide_that_a_vanished_key_let_another_client_in() {
+fn the_model_shows_that_a_late_heal_can_hide_a_second_holder_after_key_loss() {
     refute(
         untimed().renewals(2).without_excuse_for(Late::Heal),
         STAYS_LOST,
@@ -138,6 +138,6 @@ fn a_late_heal_can_hide_that_a_vanished_key_let_another_client_in() {
 }
 
 #[test]
-fn a_late_acquire_can_hide_that_a_vanished_key_let_another_client_in() {
+fn the_model_shows_that_a_late_acquire_can_hide_a_second_holder_after_key_loss() {
     refute(untimed().without_excuse_for(Late::Acquire), STAYS_LOST);
 }

@@ -115,7 +115,7 @@ async fn world(plan: &Plan, record: &Record) {
 }
 
 #[test]
-fn a_long_hold_never_gives_a_longer_lease_or_a_second_holder() {
+fn a_long_hold_at_least_never_gives_a_longer_lease_or_a_second_holder() {
     let mut total = Report::default();
     for seed in 0..SEEDS {
         let report = run_with(&Plan::new(seed), world);

@@ -74,22 +74,22 @@ fn share(number: u64) {
 }
 
 #[test]
-fn every_invariant_holds_first_quarter() {
+fn lock_invariants_hold_in_the_first_quarter_of_the_simulation_seeds() {
     share(0);
 }
 
 #[test]
-fn every_invariant_holds_second_quarter() {
+fn lock_invariants_hold_in_the_second_quarter_of_the_simulation_seeds() {
     share(1);
 }
 
 #[test]
-fn every_invariant_holds_third_quarter() {
+fn lock_invariants_hold_in_the_third_quarter_of_the_simulation_seeds() {
     share(2);
 }
 
 #[test]
-fn every_invariant_holds_fourth_quarter() {
+fn lock_invariants_hold_in_the_fourth_quarter_of_the_simulation_seeds() {
     share(3);
 }
 
@@ -117,14 +117,14 @@ fn managers_of_any_settings_never_hold_two_valid_leases() {
 }
 
 #[test]
-fn tokens_grow_over_expired_counters_whatever_the_clocks_of_the_clients_say() {
+fn fencing_tokens_grow_after_counters_expire_despite_wrong_client_clocks() {
     let report = run_all(RESTING..RESTING + SHARE);
     insist(&report);
     assert_eq!(report.met.missing(&resting::WANTED), [""; 0]);
 }
 
 #[test]
-fn a_seed_replays_to_the_letter() {
+fn the_same_simulation_seed_gives_an_identical_history() {
     for seed in (0..20).chain(RESTING..RESTING + 5) {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {
@@ -189,33 +189,33 @@ fn caught_among(seeds: Range<u64>, bug: &str, broken: &str) {
 }
 
 #[test]
-fn it_finds_a_quorum_counted_over_the_nodes_that_answered() {
+fn the_simulation_catches_a_quorum_counted_over_only_the_responding_nodes() {
     caught("quorum-over-granted", "valid at the same time");
 }
 
 #[test]
-fn it_finds_a_validity_counted_from_the_reply() {
+fn the_simulation_catches_lease_validity_counted_from_the_reply() {
     caught("validity-from-reply", "valid at the same time");
 }
 
 #[test]
-fn it_finds_a_heal_before_the_quorum() {
+fn the_simulation_catches_a_heal_before_a_quorum_has_extended() {
     caught("heal-before-quorum", "left behind");
 }
 
 #[test]
-fn it_finds_late_grants_that_are_not_released() {
+fn the_simulation_catches_late_grants_that_are_not_released() {
     caught("late-grants-kept", "left behind");
 }
 
 /// This is a setting and no bug. The test shows that these schedules need the guard.
 #[test]
-fn it_finds_restarted_nodes_that_vote_too_early() {
+fn the_simulation_catches_restarted_nodes_that_vote_too_early() {
     caught("restart-guard-off", "valid at the same time");
 }
 
 #[test]
-fn it_finds_uptimes_that_are_believed_although_clocks_differ() {
+fn the_simulation_catches_node_uptimes_trusted_despite_clock_skew() {
     caught_among(
         MIXED..MIXED + SHARE,
         "clock-difference-ignored",
@@ -224,7 +224,7 @@ fn it_finds_uptimes_that_are_believed_although_clocks_differ() {
 }
 
 #[test]
-fn it_finds_clients_that_ignore_the_max_ttl_of_others() {
+fn the_simulation_catches_clients_that_ignore_the_max_ttl_of_others() {
     caught_among(
         MIXED..MIXED + SHARE,
         "max-ttl-of-others-ignored",
@@ -233,22 +233,22 @@ fn it_finds_clients_that_ignore_the_max_ttl_of_others() {
 }
 
 #[test]
-fn it_finds_writers_that_take_over_the_lease_of_a_reader() {
+fn the_simulation_catches_writers_that_take_over_the_lease_of_a_reader() {
     caught("readers-hand-over", "valid at the same time");
 }
 
 #[test]
-fn it_finds_readers_that_take_the_others_along() {
+fn the_simulation_catches_a_reader_whose_release_removes_all_readers() {
     caught("readers-leave-for-all", "valid at the same time");
 }
 
 #[test]
-fn it_finds_writers_that_let_all_readers_go_first() {
+fn the_simulation_catches_waiting_writers_that_are_starved_by_readers() {
     caught("writers-leave-no-mark", "waits in vain");
 }
 
 #[test]
-fn it_finds_tokens_that_are_handed_over_twice() {
+fn the_simulation_catches_a_handover_that_reuses_a_fencing_token() {
     caught("hand-over-repeats-token", "which another client has");
 }
 
@@ -262,27 +262,27 @@ fn caught_going_back(bug: &str) {
 }
 
 #[test]
-fn it_finds_a_timer_that_does_not_raise_the_floor() {
+fn the_simulation_catches_a_token_floor_that_is_not_raised_by_its_timer() {
     caught_going_back("timer-leaves-floor");
 }
 
 #[test]
-fn it_finds_a_counter_that_hides_the_floor() {
+fn the_simulation_catches_a_token_counter_that_overrides_a_higher_floor() {
     caught_going_back("counter-hides-floor");
 }
 
 #[test]
-fn it_finds_a_counter_that_expires_before_the_timer() {
+fn the_simulation_catches_a_token_counter_that_expires_before_the_floor_rises() {
     caught_going_back("counter-ends-before-timer");
 }
 
 #[test]
-fn it_finds_a_short_counter_above_the_mark() {
+fn the_simulation_catches_a_short_lived_token_counter_above_the_next_floor() {
     caught_going_back("short-counter-above-mark");
 }
 
 #[test]
-fn it_finds_a_wrong_clock_that_raises_the_mark() {
+fn the_simulation_catches_a_fast_client_clock_that_raises_the_token_floor() {
     caught_among(
         RESTING..RESTING + SHARE,
         "clock-ahead-raises-mark",

@@ -92,7 +92,7 @@ async fn world(plan: &Plan, record: &Record) {
 }
 
 #[test]
-fn no_name_has_two_holders_and_no_key_stays_behind() {
+fn under_faults_lock_any_gives_no_name_two_holders_and_leaves_no_key() {
     let mut total = Report::default();
     for seed in 0..SEEDS {
         let report = run_with(&Plan::new(seed), world);
@@ -171,7 +171,7 @@ fn calm(nodes: &[SimNode], seed: u64) -> Redlock {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sixty_four_tasks_keep_eight_slots_busy_for_90_percent_of_the_time() {
+async fn lock_any_keeps_eight_names_90_percent_busy_with_64_tasks() {
     let load = Load {
         processes: 1,
         tasks: 64,
@@ -186,7 +186,7 @@ async fn sixty_four_tasks_keep_eight_slots_busy_for_90_percent_of_the_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn four_processes_keep_all_names_in_use_and_no_waiter_is_passed_over() {
+async fn lock_any_keeps_all_names_busy_and_starves_no_waiter_across_four_processes() {
     let mut services = Vec::new();
     for (tasks, slots, work, least_busy) in [
         (16, 8, 10, 0.7),

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_are_read() {
+    fn the_wait_flag_parses_zero_durations_and_forever() {
         assert_eq!(wait("0"), Ok(Wait::Once));
         assert_eq!(wait("0s"), Ok(Wait::Once));
         assert_eq!(wait("1m 30s"), Ok(Wait::For(Duration::from_secs(90))));

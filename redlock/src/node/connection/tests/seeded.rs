@@ -236,7 +236,7 @@ fn run(seed: u64) -> Verdict {
 }
 
 #[test]
-fn requests_keep_their_order_under_every_fate_of_their_calls() {
+fn a_connection_keeps_acquires_and_releases_in_order_under_random_faults() {
     let only = std::env::var("TEST_SEED").map(|seed| seed.parse().unwrap());
     let mut seeds = only.map_or(0..SEEDS, |seed| seed..seed + 1);
     if let Err(broken) = seeds.try_for_each(run) {
@@ -244,7 +244,7 @@ fn requests_keep_their_order_under_every_fate_of_their_calls() {
     }
 }
 #[test]
-fn the_seeds_find_the_removal_of_each_rule_against_overtaking() {
+fn the_random_fault_test_detects_each_planted_request_ordering_bug() {
     for (bug, broken) in [
         ("overtaking-call-counts", "a key outlives its release"),
         ("overtaking-call-counts", "a reported grant is deleted"),

@@ -98,7 +98,7 @@ fn is_quarantined(response: &Response) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grant_waits_for_its_confirmation_and_the_wait_counts_as_connecting() {
+async fn a_grant_waits_for_sentinel_confirmation_while_the_node_shows_connecting() {
     let scene = Scene::new().await;
     let response = scene.unconfirmed_grant().await;
     assert_eq!(
@@ -112,7 +112,7 @@ async fn a_grant_waits_for_its_confirmation_and_the_wait_counts_as_connecting() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grant_of_a_replaced_primary_does_not_count() {
+async fn an_unconfirmed_grant_is_rejected_when_sentinels_name_a_new_primary() {
     let mut scene = Scene::new().await;
     let response = scene.unconfirmed_grant().await;
     scene.name("new", Duration::ZERO);
@@ -120,7 +120,7 @@ async fn a_grant_of_a_replaced_primary_does_not_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grant_from_before_a_failover_and_the_failover_back_does_not_count() {
+async fn an_unconfirmed_grant_is_rejected_after_a_failover_and_a_failback() {
     let scene = Scene::new().await;
     let response = scene.unconfirmed_grant().await;
     scene.server.lock().closed = 1;
@@ -142,7 +142,7 @@ async fn a_new_primary_checks_a_lease_at_once_and_renews_it_after_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_guard_of_a_new_primary_runs_from_the_switch() {
+async fn the_restart_guard_of_a_new_primary_counts_from_the_failover() {
     let mut scene = Scene::new().await;
     scene.name("new", 4 * SECOND);
     sleep(SECOND * 69 / 10).await;
@@ -152,7 +152,7 @@ async fn the_guard_of_a_new_primary_runs_from_the_switch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_move_without_a_majority_renewals_and_the_guard_wait_for_the_agreement() {
+async fn after_a_disputed_failover_renewals_and_votes_wait_for_a_sentinel_majority() {
     let mut scene = Scene::new().await;
     scene.name("new", Duration::ZERO);
     scene.standing.send_modify(|it| it.is_disputed = true);
@@ -171,7 +171,7 @@ async fn after_a_move_without_a_majority_renewals_and_the_guard_wait_for_the_agr
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_agreement_starts_no_guard_on_a_primary_that_votes() {
+async fn a_regained_sentinel_majority_does_not_quarantine_an_unchanged_primary() {
     let scene = Scene::new().await;
     scene.standing.send_modify(|it| it.agreed_at = Some(now()));
     sleep(6 * SECOND).await;

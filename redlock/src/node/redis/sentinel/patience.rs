@@ -47,7 +47,7 @@ mod tests {
     use crate::clock::Clock;
 
     #[test]
-    fn only_a_second_in_which_the_client_runs_ends_the_wait() {
+    fn the_wait_for_a_sentinel_majority_restarts_after_a_process_pause() {
         let start = Clock::System.now();
         let mut patience = Patience::new(start);
         let mut first_over = |mut ticks: std::ops::Range<u32>| {

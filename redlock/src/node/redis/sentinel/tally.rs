@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_confirmation_is_as_old_as_the_oldest_question_that_its_majority_needs() {
+    fn a_sentinel_confirmation_dates_from_the_oldest_query_in_its_majority() {
         let now = Clock::System.now();
         let reports = [vote(1, 0, 9, now), vote(2, 0, 8, now), vote(1, 0, 3, now)];
         let tally = Tally::new(&reports, |_| true);
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_age_is_the_one_that_a_majority_has_reached() {
+    fn the_age_of_a_primary_is_the_highest_that_a_sentinel_majority_has_reached() {
         let now = Clock::System.now();
         let age = |ages: [Option<u64>; 3]| {
             let reports = ages.map(|age| vote(1, age?, 0, now));

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn the_primary_and_the_sentinels_each_get_their_own_login() {
+    fn a_sentinel_url_gives_separate_credentials_to_the_primary_and_the_sentinels() {
         let url = "redis+sentinel://me:a%2Fb@one, [::1]:7/my%20locks/3\
             ?sentinel_password=c+/%26,=&sentinel_username=watcher";
         let url = SentinelUrl::parse(url).unwrap();

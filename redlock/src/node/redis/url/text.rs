@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_are_split_at_commas_between_urls() {
+    fn a_url_list_is_split_only_at_commas_between_urls() {
         assert_eq!(
             split_urls("redis://a, rediss://b:1"),
             ["redis://a", "rediss://b:1"]
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_shown_with_its_hosts_and_ports_only() {
+    fn masking_a_url_list_hides_credentials_and_query_parameters() {
         for (list, shown) in [
             ("redis://h:1,,", "redis://h:1,,"),
             ("redis://me:12,cret", "redis://me:***"),

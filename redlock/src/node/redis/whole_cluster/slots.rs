@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_primary_without_a_host_is_on_the_host_that_has_responded() {
+    fn a_cluster_slots_entry_without_a_host_uses_the_responding_host() {
         let ranges = [
             host("::1"),
             host(""),
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_without_a_primary_or_with_impossible_slots_is_rejected() {
+    fn a_cluster_slots_reply_that_is_empty_or_has_invalid_ranges_is_rejected() {
         assert!(parse(&[]).is_none());
         assert!(parse(&[(0, 16_384, host("a"))]).is_none());
         assert!(parse(&[(9, 2, host("a"))]).is_none());

@@ -33,7 +33,7 @@ async fn note_of(redlock: &Redlock) -> String {
 }
 
 #[tokio::test]
-async fn the_user_of_the_manual_gets_short_counters_with_either_key_rule() {
+async fn the_documented_acl_user_gets_short_lived_counters_with_either_key_pattern() {
     for keys in ["~*", "~app:* ~redlock:*"] {
         let server = RedisServer::start().await.unwrap();
         let redlock = manager(&user_with_keys(&server, keys).await);
@@ -44,7 +44,7 @@ async fn the_user_of_the_manual_gets_short_counters_with_either_key_rule() {
 }
 
 #[tokio::test]
-async fn a_user_who_may_not_use_the_floor_gets_long_counters_and_a_note() {
+async fn a_user_denied_the_token_floor_key_gets_long_lived_counters_and_a_note() {
     let server = RedisServer::start().await.unwrap();
     let redlock = manager(&user_with_keys(&server, NARROW).await);
     token_of(&redlock, "job").await;
@@ -54,7 +54,7 @@ async fn a_user_who_may_not_use_the_floor_gets_long_counters_and_a_note() {
 }
 
 #[tokio::test]
-async fn locks_go_on_while_the_floor_is_forbidden_and_use_it_again_afterwards() {
+async fn locks_work_while_the_token_floor_key_is_denied_and_use_it_again_afterwards() {
     let server = RedisServer::start().await.unwrap();
     let redlock = manager(&user_with_keys(&server, "~*").await);
     let guard = redlock.lock("held").await.unwrap();
@@ -74,7 +74,7 @@ async fn locks_go_on_while_the_floor_is_forbidden_and_use_it_again_afterwards() 
 }
 
 #[tokio::test]
-async fn a_connection_that_began_without_evalsha_uses_the_floor_once_it_is_allowed() {
+async fn counters_become_short_lived_once_a_denied_evalsha_is_allowed() {
     let server = RedisServer::start().await.unwrap();
     let redlock = manager(&user(&server, &["~*", "&*", "+@all", "-evalsha"]).await);
     redlock.try_lock("job").await.unwrap_err();
@@ -84,7 +84,7 @@ async fn a_connection_that_began_without_evalsha_uses_the_floor_once_it_is_allow
 }
 
 #[tokio::test]
-async fn requests_for_a_forbidden_name_recheck_the_floor_at_most_once_a_second() {
+async fn denied_lock_requests_recheck_token_floor_access_at_most_once_a_second() {
     let server = RedisServer::start().await.unwrap();
     let redlock = manager(&user_with_keys(&server, "~app:allowed ~redlock:*").await);
     token_of(&redlock, "allowed").await;
@@ -102,7 +102,7 @@ async fn requests_for_a_forbidden_name_recheck_the_floor_at_most_once_a_second()
 }
 
 #[tokio::test]
-async fn a_user_without_info_gets_long_counters_and_obeys_the_floor() {
+async fn a_user_denied_info_gets_long_lived_counters_and_tokens_above_the_floor() {
     let server = RedisServer::start().await.unwrap();
     let ahead = time_of_day() + 3_600_000_000;
     command(&server, &["SET", FLOOR, &format!("{ahead} {ahead}")]).await;
@@ -114,7 +114,7 @@ async fn a_user_without_info_gets_long_counters_and_obeys_the_floor() {
 }
 
 #[tokio::test]
-async fn servers_with_hash_slots_keep_long_counters_and_get_a_note() {
+async fn sharded_servers_keep_long_lived_counters_and_get_a_preflight_note() {
     let (sharded, proxy) = sharded_database().await;
     let shard = RedisCluster::single_shard().await.unwrap();
     let whole = RedisCluster::single_shard().await.unwrap();
@@ -133,7 +133,7 @@ async fn servers_with_hash_slots_keep_long_counters_and_get_a_note() {
 }
 
 #[tokio::test]
-async fn the_note_on_long_counters_names_the_remedy_and_passes_strict() {
+async fn the_preflight_note_on_long_lived_counters_names_the_fix_and_passes_strict() {
     let servers = [RedisCluster::single_shard().await.unwrap()];
     let url = servers[0].url();
     let strict = against(&url, &["preflight", "--strict"]).await;
@@ -150,7 +150,7 @@ async fn the_note_on_long_counters_names_the_remedy_and_passes_strict() {
 }
 
 #[tokio::test]
-async fn the_command_and_remember_tokens_keep_long_counters_and_obey_the_floor() {
+async fn run_and_remember_tokens_use_long_lived_counters_and_tokens_above_the_floor() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let ahead = time_of_day() + 3_600_000_000;
     let stored = format!("{ahead} {ahead}");

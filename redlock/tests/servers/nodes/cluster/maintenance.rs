@@ -34,7 +34,7 @@ fn with_long_leases() -> redlock::Builder {
 }
 
 #[tokio::test]
-async fn an_idle_client_finds_the_slots_of_a_shard_that_has_left() {
+async fn an_idle_client_finds_the_new_owner_of_a_removed_shards_slots() {
     let cluster = RedisCluster::start().await.unwrap();
     let redlock = with_long_leases().nodes([cluster.url()]).build().unwrap();
     let other = manager(&cluster);
@@ -49,7 +49,7 @@ async fn an_idle_client_finds_the_slots_of_a_shard_that_has_left() {
 }
 
 #[tokio::test]
-async fn a_client_from_a_factory_finds_the_slots_of_a_shard_that_has_left() {
+async fn a_cluster_factory_client_finds_the_new_owner_of_a_removed_shards_slots() {
     let cluster = RedisCluster::start().await.unwrap();
     let client = without_timeouts(&cluster);
     let node = RedisNode::from_cluster_factory("cluster", move || {
@@ -61,7 +61,7 @@ async fn a_client_from_a_factory_finds_the_slots_of_a_shard_that_has_left() {
 }
 
 #[tokio::test]
-async fn a_frozen_host_fails_only_the_names_of_which_it_is_the_primary() {
+async fn a_frozen_cluster_host_fails_only_the_locks_for_which_it_is_the_primary() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(2).await.unwrap();
     let url = cluster

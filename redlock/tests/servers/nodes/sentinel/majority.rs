@@ -35,7 +35,7 @@ async fn warnings(redlock: &Redlock) -> String {
 }
 
 #[tokio::test]
-async fn a_move_keeps_the_leases_that_the_new_primary_has_and_reports_the_others() {
+async fn a_failover_keeps_replicated_leases_and_reports_the_others_as_lost() {
     let [old, new] = two_servers().await;
     let sentinels = three_sentinels_of(&old).await;
     // These leases are so long that only the move can end them.
@@ -66,7 +66,7 @@ async fn a_move_keeps_the_leases_that_the_new_primary_has_and_reports_the_others
 }
 
 #[tokio::test]
-async fn a_fresh_primary_grants_no_lock_to_a_connected_or_a_new_process() {
+async fn a_newly_promoted_primary_is_quarantined_for_connected_and_new_clients() {
     let [old, new] = two_servers().await;
     let sentinels = three_sentinels_of(&old).await;
     let url = url_of(&sentinels);
@@ -163,7 +163,7 @@ async fn firewall(server: SocketAddr, outages: &Arc<AtomicUsize>) -> Proxy {
 }
 
 #[tokio::test]
-async fn a_firewall_that_forgets_all_connections_does_not_make_the_client_wait_for_its_timeouts() {
+async fn a_lease_is_renewed_promptly_after_a_firewall_silently_drops_all_connections() {
     let outages = Arc::default();
     let server = RedisServer::start().await.unwrap();
     let sentinel = Sentinel::start("").await.unwrap();
@@ -232,7 +232,7 @@ async fn a_connected_client_goes_on_and_warns_while_all_sentinels_are_dead_or_hu
 }
 
 #[tokio::test]
-async fn the_command_runs_its_job_and_warns_without_a_majority() {
+async fn run_executes_its_job_and_warns_without_a_sentinel_majority() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
     let url = url_of(&sentinels);
@@ -249,7 +249,7 @@ async fn the_command_runs_its_job_and_warns_without_a_majority() {
 }
 
 #[tokio::test]
-async fn preflight_names_each_condition_of_the_promise_that_is_not_met() {
+async fn preflight_warns_of_each_unsafe_sentinel_setup() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
     let has_met = async || sentinels[0].count("SENTINELS").await == 2;
@@ -268,7 +268,7 @@ async fn preflight_names_each_condition_of_the_promise_that_is_not_met() {
 }
 
 #[tokio::test]
-async fn a_lock_is_one_call_and_a_sentinel_gets_two_commands_a_second() {
+async fn with_sentinel_a_lock_costs_one_call_and_polling_two_commands_a_second() {
     let primary = RedisServer::start().await.unwrap();
     let sentinel = Sentinel::of(&primary).await.unwrap();
     let commands = Arc::new(AtomicUsize::new(0));

@@ -26,7 +26,7 @@ async fn no_second_holder(url: &str, holder: &Guard) {
 }
 
 #[tokio::test]
-async fn a_user_who_may_only_ask_for_the_address_locks_and_follows_a_failover() {
+async fn a_sentinel_user_limited_to_address_lookups_locks_and_follows_a_failover() {
     let group = SentinelGroup::start(1).await.unwrap();
     // Redis 6.2 takes the same rule for a subcommand.
     let user = "ACL SETUSER asker on >secret +sentinel|get-master-addr-by-name";
@@ -66,7 +66,7 @@ async fn a_url_with_two_sentinels_follows_a_failover_while_one_is_dead() {
 }
 
 #[tokio::test]
-async fn without_a_majority_a_new_process_takes_the_primary_with_the_highest_epoch() {
+async fn without_a_sentinel_majority_the_primary_with_the_highest_epoch_is_used() {
     let group = SentinelGroup::start(1).await.unwrap();
     group.inform(1, false).await.unwrap();
     // No Sentinel can demote the old primary.
@@ -119,7 +119,7 @@ async fn a_failover_with_a_replica_that_syncs_slowly_gives_no_second_holder() {
 
 /// The epochs go back to 0, and each Sentinel does not know the service for a while.
 #[tokio::test]
-async fn remove_and_monitor_on_each_sentinel_in_turn_give_no_second_holder() {
+async fn removing_and_re_adding_the_primary_on_each_sentinel_gives_no_second_holder() {
     let group = SentinelGroup::start(1).await.unwrap();
     let new = &group.servers[group.fail_over().await];
     let holder = guarded(&group.url(), 10 * SECOND);

@@ -174,7 +174,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn each_record_has_one_lease_and_gets_it_in_the_end() {
+async fn each_record_has_at_most_one_lease_and_eventually_gets_one() {
     for seed in 0..100 {
         let mut world = World::new(seed);
         for _ in 0..200 {
@@ -201,7 +201,7 @@ async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
 }
 
 #[tokio::test]
-async fn without_a_quorum_no_job_waits_and_the_nodes_are_asked_only_now_and_then() {
+async fn without_a_quorum_jobs_run_without_leases_and_lease_requests_are_throttled() {
     let mut world = World::new(0);
     let table = &mut world.table;
     table.set_quorum(false, world.now);

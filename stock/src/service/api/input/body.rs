@@ -195,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_list_that_is_the_value_of_a_field_needs_no_further_check() {
+    fn the_json_body_precheck_flags_only_arrays_that_are_not_field_values() {
         for named in ["{}", r#"{"lines": [{"warehouse_ids" :  [1, 2]}]}"#] {
             assert!(!may_have_unnamed_list(named.as_bytes()), "{named}");
         }

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_cannot_be_logged_is_replaced() {
+    fn a_request_id_header_that_is_unsafe_to_log_is_replaced() {
         let with = |id: &str| {
             let headers = HeaderMap::from_iter([(ID, HeaderValue::from_str(id).unwrap())]);
             request_id(&headers)

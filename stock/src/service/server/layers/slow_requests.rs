@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_warning_a_second_counts_those_that_were_left_out() {
+    fn slow_request_warnings_are_limited_to_one_a_second_and_count_skipped_ones() {
         let start = Instant::now();
         let mut limit = RateLimit::default();
         let admit = |millis| limit.admit(start + Duration::from_millis(millis));

@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_rejections_lengthen_the_pause_and_a_success_resets_it() {
+    fn the_host_check_backoff_grows_only_on_rejections_and_resets_on_success() {
         let error = |kind: ErrorKind| StoreError::from(sqlx::Error::Io(kind.into()));
         let rejected = error(ErrorKind::InvalidData);
         let mut backoff = Backoff::new(Duration::ZERO);

@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_are_told_apart_and_old_ones_rejected() {
+    fn only_supported_mysql_and_mariadb_versions_are_accepted() {
         for good in [
             "8.0.13",
             "8.4.0-commercial",
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_flushed_later_can_be_lost() {
+    fn mysql_flush_settings_that_can_lose_commits_get_a_warning() {
         assert!(judge(1, true, 1).is_empty());
         assert!(
             judge(3, false, 0).is_empty(),

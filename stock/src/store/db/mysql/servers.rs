@@ -25,7 +25,7 @@ fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
 
 /// Other instances rely on these settings too: how long a stopped process keeps its rows, and how long writers wait.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_session_is_set_up() {
+async fn mysql_write_sessions_get_their_timeouts_sql_mode_and_isolation_level() {
     let database = SqlDatabase::shared().await.unwrap();
     let DatabaseUrl::MySql(url) = database.url().parse().unwrap() else {
         panic!("it is MySQL")
@@ -70,7 +70,7 @@ async fn every_session_is_set_up() {
 
 /// Acquires a connection just after sqlx has checked idle timeouts, when all connections look as if they were just used.
 #[tokio::test]
-async fn connections_that_all_broke_while_idle_are_replaced() {
+async fn the_mysql_pool_replaces_connections_that_all_broke_while_idle() {
     let database = SqlDatabase::shared().await.unwrap();
     let proxy = Proxy::start(database.server().addr()).await;
     let DatabaseUrl::MySql(url) = database.url_through(&proxy).parse().unwrap() else {
@@ -103,7 +103,7 @@ async fn connections_that_all_broke_while_idle_are_replaced() {
 
 /// The server raises the errors with which clusters respond to `GET_LOCK`.
 #[tokio::test]
-async fn a_cluster_without_named_locks_is_told_from_other_errors() {
+async fn a_cluster_that_rejects_get_lock_is_distinguished_from_other_sql_errors() {
     let database = SqlDatabase::shared().await.unwrap();
     let mut connection = MySqlConnection::connect(&database.url()).await.unwrap();
     for (number, text, is_rejection) in [
@@ -128,7 +128,7 @@ async fn a_cluster_without_named_locks_is_told_from_other_errors() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_commit_with_a_log_entry_is_remembered_and_makes_a_trial_needless() {
+async fn a_commit_with_a_log_entry_is_tracked_and_makes_a_trial_commit_unnecessary() {
     let database = SqlDatabase::shared().await.unwrap();
     let url = database.url().parse().unwrap();
     let store = crate::store::open(&url).await.unwrap();

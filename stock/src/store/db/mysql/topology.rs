@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn only_servers_that_are_not_supported_get_a_warning() {
+    fn only_unsupported_mysql_servers_clusters_and_proxies_get_a_warning() {
         let mode = "group_replication_single_primary_mode";
         assert_eq!(warnings("8.0.16", "MySQL", &[(mode, "ON")]), "");
         assert_eq!(warnings("5.5.5-10.6.0-MariaDB", "Debian", &[]), "");

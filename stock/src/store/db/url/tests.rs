@@ -7,7 +7,7 @@ fn error(text: &str) -> String {
 }
 
 #[test]
-fn both_names_of_the_mysql_protocol_are_taken() {
+fn mysql_and_mariadb_urls_are_accepted_and_shown_without_the_password() {
     for scheme in ["mysql", "mariadb"] {
         let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop")
             .parse()
@@ -22,7 +22,7 @@ fn both_names_of_the_mysql_protocol_are_taken() {
 }
 
 #[test]
-fn sqlite_files_are_taken_by_any_spelling() {
+fn every_form_of_sqlite_url_gives_the_right_file_path() {
     for (text, path) in [
         ("sqlite:stock.db", "stock.db"),
         ("sqlite://stock.db", "stock.db"),
@@ -37,7 +37,7 @@ fn sqlite_files_are_taken_by_any_spelling() {
 }
 
 #[test]
-fn what_cannot_work_is_rejected_with_the_reason() {
+fn an_invalid_database_url_is_rejected_with_the_reason() {
     assert!(error("sqlite::memory:").contains("in-memory"));
     assert!(error("sqlite:").contains("names no file"));
     assert!(error("postgres://h/d").contains("`postgres`"));
@@ -49,7 +49,7 @@ fn what_cannot_work_is_rejected_with_the_reason() {
 }
 
 #[test]
-fn characters_that_must_be_encoded_are_named() {
+fn the_error_for_an_unencoded_url_password_explains_percent_encoding() {
     for text in [
         "mysql://stock:a/b@host/d",
         "mysql://stock:a?b@host/d",
@@ -72,7 +72,7 @@ fn characters_that_must_be_encoded_are_named() {
 }
 
 #[test]
-fn a_url_without_a_host_shows_no_password() {
+fn the_password_is_masked_even_in_a_url_without_a_host() {
     assert_eq!(mask("mysql://me:secret"), "mysql://me:***");
     assert_eq!(mask("mysql://me:secret/d"), "mysql://me:***");
     assert_eq!(mask("me:secret"), "me:***");
@@ -82,7 +82,7 @@ fn a_url_without_a_host_shows_no_password() {
 }
 
 #[test]
-fn no_spelling_shows_the_password() {
+fn errors_for_malformed_database_urls_never_show_the_password() {
     for text in [
         "mysql://me:se/cret@host/d",
         "mysql://me:se?cret@host/d",
@@ -107,7 +107,7 @@ fn no_spelling_shows_the_password() {
 }
 
 #[test]
-fn each_host_of_a_list_has_its_own_port() {
+fn each_host_in_a_multi_host_database_url_has_its_own_port() {
     let text = "mysql://me:a,b@db1:3305,db2,[::1]:3307/shop?ssl-mode=required";
     let Ok(DatabaseUrl::MySql(url)) = text.parse() else {
         panic!("it was refused");

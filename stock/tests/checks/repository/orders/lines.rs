@@ -38,7 +38,7 @@ fn line_in(keys: &[StockKey], units: u64) -> OrderLine {
 
 /// The first warehouse with the whole quantity gets the hold. A repeat is never decided again.
 #[apply(on_every_repository)]
-async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Subject) {
+async fn an_order_line_is_locked_in_the_first_warehouse_with_enough_units(subject: &Subject) {
     let repository = subject.repository();
     let [near, middle, far] = make_in_warehouses(repository, [2, 6, 9]).await;
     let missing = StockKey::new(near.variant_id.get(), 77).expect("small");
@@ -89,7 +89,7 @@ async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Subject) {
 
 /// `keep` sends the first line to its second warehouse. Its first one then has only the units of the other line.
 #[apply(on_every_repository)]
-async fn a_line_leaves_the_units_that_a_narrower_line_needs(subject: &Subject) {
+async fn an_order_line_leaves_the_units_needed_by_a_line_with_fewer_warehouses(subject: &Subject) {
     let repository = subject.repository();
     let [near, far] = make_in_warehouses(repository, [3, 10]).await;
     let order = Order::new(subject);
@@ -116,7 +116,7 @@ async fn a_line_leaves_the_units_that_a_narrower_line_needs(subject: &Subject) {
 
 /// After the expiry, the first warehouse has a unit for only one of the lines.
 #[apply(on_every_repository)]
-async fn a_late_line_leaves_the_units_that_a_narrower_line_needs(subject: &Subject) {
+async fn a_late_payment_leaves_the_units_needed_by_a_line_with_fewer_warehouses(subject: &Subject) {
     let repository = subject.repository();
     let [near, far] = two_records(subject, 2).await;
     let order = Order::new(subject);
@@ -135,7 +135,7 @@ async fn a_late_line_leaves_the_units_that_a_narrower_line_needs(subject: &Subje
 
 /// If the line with fewer warehouses came first, it would take the unit of the other one.
 #[apply(on_every_repository)]
-async fn a_payment_repeats_the_choices_of_its_lock(subject: &Subject) {
+async fn a_payment_uses_the_warehouses_in_which_its_order_lines_were_locked(subject: &Subject) {
     let repository = subject.repository();
     let [a, b, c, d] = make_in_warehouses(repository, [1; 4]).await;
     let order = Order::new(subject);
@@ -148,7 +148,9 @@ async fn a_payment_repeats_the_choices_of_its_lock(subject: &Subject) {
 
 /// A payment with lines locks what the order has lost, within the limit that the order keeps, and only once.
 #[apply(on_every_repository)]
-async fn a_late_payment_obeys_the_limit_and_its_units_are_shipped_and_returned(subject: &Subject) {
+async fn a_late_payment_obeys_the_customer_limit_and_can_be_shipped_and_returned(
+    subject: &Subject,
+) {
     let [a, b] = two_records(subject, 10).await;
     let [order, other] = [Order::new(subject), Order::new(subject)];
     let place = async |order: &Order<'_>, key| {

@@ -12,7 +12,9 @@ use crate::support::records::{explained, lock_lines, make, quantity, seconds};
 
 /// A repeated request moves nothing, even if the order has changed since. Another request under the id is a conflict.
 #[apply(on_every_repository)]
-async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
+async fn a_retried_order_request_gets_its_first_response_even_if_the_order_changed(
+    subject: &Subject,
+) {
     let repository = subject.repository();
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
@@ -57,7 +59,7 @@ async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
 
 /// Several repositories get each request of an order at the same time. No twin is refused.
 #[apply(on_concurrent_repositories)]
-async fn a_verb_sent_at_once_is_carried_out_once(subject: &Subject) {
+async fn concurrent_duplicates_of_an_order_request_are_applied_once(subject: &Subject) {
     let (key, order) = (make(subject.repository(), 3).await, Order::new(subject));
     let [a, b] = two_records(subject, 3).await;
     let lines = vec![

@@ -6,7 +6,7 @@ use stock::repository::{Resident, StockRepository};
 use stock::store::PageSize;
 use testkit::RedisServer;
 
-use crate::checks::repository::operations::a_rush_sells_what_there_is;
+use crate::checks::repository::operations::concurrent_buyers_buy_each_unit_of_a_record_exactly_once;
 use crate::checks::repository::{Check, Subject};
 use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::resident::open;
@@ -21,7 +21,10 @@ pub(super) async fn settled(backend: &Backend, instances: usize, check: Check) {
 
 pub(crate) async fn rush_without_waiting(backend: &Backend) {
     let instances = Instances::open(backend, 3).await;
-    a_rush_sells_what_there_is(&instances.subject(|resident| resident)).await;
+    concurrent_buyers_buy_each_unit_of_a_record_exactly_once(
+        &instances.subject(|resident| resident),
+    )
+    .await;
     instances.assert_agreement().await;
 }
 

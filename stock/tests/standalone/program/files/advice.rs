@@ -15,7 +15,7 @@ fn advised<'a>(said: &'a Said, flag: &str) -> Vec<&'a str> {
 }
 
 #[tokio::test]
-async fn the_first_location_becomes_the_warehouse_that_orders_use() {
+async fn import_advice_maps_the_first_location_to_the_default_warehouse() {
     let shop = Shop::sqlite();
     let file = "sku,location,qty\nA,Shop,5\nB,SHOP,6\nA,1,7\nA,Depot,8\n";
     let said = shop.apply(file).await;
@@ -34,7 +34,7 @@ async fn the_first_location_becomes_the_warehouse_that_orders_use() {
 }
 
 #[tokio::test]
-async fn a_change_in_the_wrong_warehouse_is_told_the_right_ones() {
+async fn a_change_in_the_wrong_warehouse_gets_404_with_the_articles_warehouses() {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,warehouse,qty\nA,1,3,5\nA,1,4,5\n")
         .await;
@@ -61,7 +61,7 @@ async fn a_change_in_the_wrong_warehouse_is_told_the_right_ones() {
 }
 
 #[tokio::test]
-async fn a_quantity_below_the_open_orders_can_end_the_sale() {
+async fn an_import_below_ordered_units_leaves_none_available_with_the_advised_flag() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nCART,10\nPAID,10\nENOUGH,10\n").await;
     let inventory = shop.inventory().await;
@@ -97,7 +97,7 @@ async fn a_quantity_below_the_open_orders_can_end_the_sale() {
 }
 
 #[tokio::test]
-async fn articles_that_the_other_system_does_not_count_share_a_warning() {
+async fn an_import_warns_once_about_articles_whose_stock_the_source_does_not_track() {
     for (tracker, yes, no) in [
         ("Variant Inventory Tracker", "shopify", ""),
         ("Variant Manage Inventory", "TRUE", "FALSE"),
@@ -118,7 +118,7 @@ async fn articles_that_the_other_system_does_not_count_share_a_warning() {
 }
 
 #[tokio::test]
-async fn two_articles_with_one_sku_are_told_to_get_their_own() {
+async fn an_import_of_two_articles_with_one_sku_advises_separate_skus() {
     for hats in [30, 15] {
         let shop = Shop::sqlite();
         let file = format!("name,sku,qty\nBag,B-1,15\nHat,B-1,{hats}\n");
@@ -131,7 +131,7 @@ async fn two_articles_with_one_sku_are_told_to_get_their_own() {
 }
 
 #[tokio::test]
-async fn a_file_without_skus_is_offered_a_column_that_names_each_row() {
+async fn an_import_without_skus_suggests_a_column_that_identifies_each_row() {
     for (file, records) in [
         ("ID,SKU,Stock\n70,,\n71,,4\n72,,5\n", [",71,", ",72,"]),
         ("ID,SKU,Stock\nx1,,4\nx2,,5\n", ["x1,", "x2,"]),
@@ -156,7 +156,7 @@ async fn a_file_without_skus_is_offered_a_column_that_names_each_row() {
 }
 
 #[tokio::test]
-async fn a_file_without_any_names_is_told_to_fill_in_skus() {
+async fn an_import_without_any_identifying_column_advises_filling_in_skus() {
     let shop = Shop::sqlite();
     let said = shop.apply("Handle,SKU,qty,EAN\nhat,,4,1\nhat,,5,\n").await;
     said.complains("invalid: line 2", "fill in a SKU for each article");
@@ -168,7 +168,7 @@ async fn a_file_without_any_names_is_told_to_fill_in_skus() {
 }
 
 #[tokio::test]
-async fn a_short_row_shows_the_quantity_that_was_read() {
+async fn the_import_warning_for_a_short_row_shows_the_quantity_that_was_read() {
     let shop = Shop::sqlite();
     let said = shop
         .import("sku,name,stock,price\nA,3,599\nB,4,250\n", &[])
@@ -184,7 +184,7 @@ async fn a_short_row_shows_the_quantity_that_was_read() {
 }
 
 #[tokio::test]
-async fn a_title_may_look_like_a_header() {
+async fn an_import_skips_a_title_row_that_looks_like_the_header() {
     for file in [
         "SKU,Inventory\nsku,stock\nA,3\n",
         "SKU,Inventory,\nof Monday,,\nsku,price,stock\nA,599,3\n",
@@ -200,7 +200,7 @@ async fn a_title_may_look_like_a_header() {
 }
 
 #[tokio::test]
-async fn the_sellable_units_of_any_system_leave_out_its_orders() {
+async fn an_import_of_a_sellable_column_accepts_rows_with_reserved_units() {
     let shop = Shop::sqlite();
     let file = "SKU;On hand;Reserved;Sellable\nA;10;2;8\n";
     let said = shop.apply(file).await;
@@ -230,7 +230,7 @@ async fn the_sellable_units_of_any_system_leave_out_its_orders() {
 }
 
 #[tokio::test]
-async fn available_units_under_any_header_load_with_the_flag_of_the_message() {
+async fn the_advised_column_flag_imports_available_units_under_any_header() {
     for others in ["Physical;Reserved", "Physical;Reserved stock"] {
         let shop = Shop::sqlite();
         let file = |row| format!("SKU;{others};Free\n{row}\n");

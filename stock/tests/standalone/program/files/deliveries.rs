@@ -19,7 +19,7 @@ async fn book(shop: &Shop, id: &str, file: &str, flags: &[&str]) -> Said {
 }
 
 #[tokio::test]
-async fn a_delivery_adds_the_sum_of_each_record_once_and_creates_unknown_skus() {
+async fn a_delivery_import_adds_summed_quantities_once_and_creates_unknown_skus() {
     let shop = shop().await;
     let file = "sku,qty\nMUG,6\nCAP,5\nMUG,+6\nTEE,0\n";
     shop.import(file, &["--add", "Lieferschein Nr. 7 für März"])
@@ -52,7 +52,7 @@ async fn a_delivery_adds_the_sum_of_each_record_once_and_creates_unknown_skus() 
 }
 
 #[tokio::test]
-async fn a_booked_record_rejects_another_quantity_under_any_name_but_takes_another_delivery() {
+async fn a_delivery_import_rejects_another_quantity_under_an_already_booked_id() {
     let shop = shop().await;
     book(&shop, "7", "sku,qty\nMUG,12\n", &[]).await.is_clean();
     for file in ["variant_id,qty\n1,13\n2,1\n", "sku,qty\nMUG,0\nTEE,1\n"] {
@@ -68,7 +68,7 @@ async fn a_booked_record_rejects_another_quantity_under_any_name_but_takes_anoth
 }
 
 #[tokio::test]
-async fn an_invalid_row_keeps_all_rows_of_its_record_from_being_booked() {
+async fn a_delivery_import_skips_all_rows_of_a_record_that_has_an_invalid_row() {
     for (row, cause) in [
         ("MUG,,0,-3", "a negative number; expected 0 or more"),
         ("MUG,,0,", "no quantity"),
@@ -91,7 +91,7 @@ async fn an_invalid_row_keeps_all_rows_of_its_record_from_being_booked() {
 }
 
 #[tokio::test]
-async fn a_delivery_ignores_the_columns_of_a_count_and_rejects_its_flags() {
+async fn a_delivery_import_ignores_stock_take_columns_and_rejects_stock_take_flags() {
     let shop = shop().await;
     let file = "sku,expected,qty,reserved\nMUG,15,12,2\nCAP,5,5,1\n";
     for flags in [
@@ -117,7 +117,7 @@ async fn a_delivery_ignores_the_columns_of_a_count_and_rejects_its_flags() {
 }
 
 #[tokio::test]
-async fn a_delivery_to_several_places_is_not_booked_until_their_column_is_read_or_ignored() {
+async fn a_delivery_import_fails_until_its_warehouse_column_is_mapped_or_ignored() {
     let shop = shop().await;
     let file = "sku,Warehouse Name,qty\nMUG,Berlin,12\nMUG,Paris,1\n";
     let said = book(&shop, "7", file, &[]).await;
@@ -130,7 +130,7 @@ async fn a_delivery_to_several_places_is_not_booked_until_their_column_is_read_o
 }
 
 #[tokio::test]
-async fn a_count_that_may_be_meant_as_a_delivery_names_the_flag() {
+async fn an_import_that_looks_like_a_delivery_suggests_the_add_flag() {
     let shop = shop().await;
     let said = shop.apply("sku,received\nMUG,12\n").await;
     said.complains("stock: ", "An import sets the stock to these quantities")

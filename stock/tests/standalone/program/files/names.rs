@@ -10,7 +10,7 @@ fn list<'a>(skus: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 #[tokio::test]
-async fn a_list_of_skus_gets_a_warning() {
+async fn an_import_warns_about_a_cell_that_holds_a_list_of_skus() {
     let lists = ["TEE-S,TEE-M,TEE-L", "1001,1002", "RED,BLUE", "TEE-S; TEE-M"];
     let skus = ["6,5Y", "SHOE-10,5", "CAP, red", "1,5x2,25"];
     let long = "TEE-S,".repeat(30);
@@ -23,7 +23,7 @@ async fn a_list_of_skus_gets_a_warning() {
 }
 
 #[tokio::test]
-async fn a_new_sku_that_may_be_a_known_one_gets_a_warning() {
+async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
     let pairs = [
         ("90.750", "90.75"),
         ("80.250", "80,25"),
@@ -63,7 +63,7 @@ async fn a_new_sku_that_may_be_a_known_one_gets_a_warning() {
 }
 
 #[tokio::test]
-async fn each_record_that_a_count_creates_gets_a_warning() {
+async fn a_stock_take_import_warns_about_each_record_that_it_creates() {
     let shop = Shop::sqlite();
     shop.apply("sku,stock,counted\nA,5,\nB,5,\n")
         .await
@@ -78,7 +78,7 @@ async fn each_record_that_a_count_creates_gets_a_warning() {
 }
 
 #[tokio::test]
-async fn rows_with_one_cause_share_a_message() {
+async fn invalid_import_rows_with_the_same_cause_share_one_message() {
     let rows = ",Mug,1,-1\nA,Mug,Main Street,1\n".repeat(1_200);
     let file = format!("sku,title,location,qty\n{rows}");
     let said = Shop::sqlite().import(file, &[]).await;
@@ -94,7 +94,7 @@ async fn rows_with_one_cause_share_a_message() {
 }
 
 #[tokio::test]
-async fn a_row_of_sums_is_named_as_such() {
+async fn an_import_rejects_or_warns_about_a_totals_row() {
     let rows = "title,sku,warehouse,qty\nMug,A,1,4\nPen,B,1,5\n";
     for last in [
         ",Total,,9",

@@ -17,7 +17,7 @@ fn quantities(said: &Said) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn another_value_of_the_column_shows_its_decimal_mark() {
+async fn an_import_infers_the_decimal_mark_from_other_values_of_the_column() {
     let cases: [(&[&str], &[u64]); 6] = [
         (&["2.000", "0.000"], &[2, 0]),
         (&["2.000", "1500.000"], &[2, 1_500]),
@@ -32,7 +32,7 @@ async fn another_value_of_the_column_shows_its_decimal_mark() {
 }
 
 #[tokio::test]
-async fn a_flag_names_the_decimal_mark_of_a_column_that_does_not_show_it() {
+async fn an_import_with_an_ambiguous_decimal_mark_needs_the_decimal_flag() {
     for cells in [&["1,000", "7"][..], &["1.000", "2.0", "3,0"]] {
         let said = plan(cells, &[]).await;
         said.complains("invalid: line 2", "--decimal point or --decimal comma");
@@ -51,7 +51,7 @@ async fn a_flag_names_the_decimal_mark_of_a_column_that_does_not_show_it() {
 }
 
 #[tokio::test]
-async fn a_small_exponent_is_read() {
+async fn an_import_reads_scientific_notation_and_rejects_rounded_values() {
     let exact = plan(&["1E+00", "1.2E+01", "1.500000e+03", "0E-10"], &[]).await;
     assert_eq!(quantities(exact.is_clean()), [1, 12, 1_500, 0]);
     let padded = plan(&["1.23E+05"], &[]).await;
@@ -67,7 +67,7 @@ async fn a_small_exponent_is_read() {
 }
 
 #[tokio::test]
-async fn negative_quantities_are_zero_with_a_flag() {
+async fn an_import_reads_negative_quantities_as_zero_only_with_the_negative_flag() {
     let cells = ["-2", "4", "−1.000", "(3)", "5-"];
     plan(&cells, &[])
         .await

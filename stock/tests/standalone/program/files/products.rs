@@ -11,7 +11,7 @@ async fn products(shop: &Shop) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn only_the_flag_changes_a_product() {
+async fn an_import_changes_the_product_of_a_variant_only_with_regroup() {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,qty\nA,1,5\nB,2,5\nC,3,5\n")
         .await;
@@ -40,7 +40,7 @@ async fn only_the_flag_changes_a_product() {
 }
 
 #[tokio::test]
-async fn one_row_moves_all_records_of_its_variant() {
+async fn a_regroup_import_moves_the_records_of_all_warehouses_to_the_new_product() {
     let shop = Shop::sqlite();
     shop.apply("sku,warehouse,product_id,qty\nA,1,5,1\n").await;
     let file = "sku,warehouse,product_id,qty\nA,2,6,1\n";
@@ -60,7 +60,7 @@ async fn one_row_moves_all_records_of_its_variant() {
 }
 
 #[tokio::test]
-async fn a_file_with_unclear_products_changes_nothing() {
+async fn a_regroup_import_with_conflicting_or_invalid_products_changes_nothing() {
     let shop = Shop::sqlite();
     shop.apply("sku,product_id,qty\nA,5,1\n").await;
     for (file, cause) in [
@@ -83,7 +83,7 @@ async fn a_file_with_unclear_products_changes_nothing() {
 }
 
 #[tokio::test]
-async fn an_old_sheet_can_regroup_without_bringing_shipped_units_back() {
+async fn a_create_only_regroup_import_does_not_restore_shipped_units() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nA,5\n").await;
     shop.ship("1", &[("A", 2)]).await;
@@ -99,7 +99,7 @@ async fn an_old_sheet_can_regroup_without_bringing_shipped_units_back() {
 }
 
 #[tokio::test]
-async fn a_file_without_quantities_gets_no_advice_to_remove_other_articles() {
+async fn an_import_without_quantities_does_not_suggest_the_absent_flag() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nA,5\nB,5\n").await;
     let said = shop.apply_with("sku,product_id\nA,7\n", &REGROUP).await;

@@ -10,7 +10,7 @@ const ADD: [&str; 2] = ["--repeats", "add"];
 const ZERO: [&str; 2] = ["--absent", "zero"];
 
 #[tokio::test]
-async fn rows_of_several_shelves_get_a_warning_or_are_added_up() {
+async fn duplicate_import_rows_get_a_warning_or_are_summed_with_repeats_add() {
     let shop = Shop::sqlite();
     let file = "sku,bin,qty\nMUG,shelf,4\nPEN,box,1\nMUG,back room,4\nPEN,box,1\n";
     let said = shop.apply(file).await;
@@ -33,7 +33,7 @@ async fn rows_of_several_shelves_get_a_warning_or_are_added_up() {
 }
 
 #[tokio::test]
-async fn counts_of_several_shelves_are_checked_against_the_whole_stock() {
+async fn an_import_sums_shelf_counts_and_checks_them_against_the_total_stock() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nMUG,8\n").await;
     let shelves = "sku,bin,expected,counted\nMUG,shelf,5,4\nMUG,back room,3,\n";
@@ -45,7 +45,7 @@ async fn counts_of_several_shelves_are_checked_against_the_whole_stock() {
 }
 
 #[tokio::test]
-async fn records_that_a_file_lacks_are_counted_or_set_to_zero() {
+async fn records_missing_from_an_import_are_reported_or_zeroed_with_absent_zero() {
     let shop = Shop::sqlite();
     let all = "sku,warehouse,qty\nA,0,1\nB,0,5\nBLANK,0,2\nBAD,0,2\nGONE,0,0\nC,0,3\nB,7,9\n";
     shop.apply(all).await;
@@ -79,7 +79,7 @@ async fn records_that_a_file_lacks_are_counted_or_set_to_zero() {
 }
 
 #[tokio::test]
-async fn no_record_is_absent_while_a_row_cannot_be_read() {
+async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nA,1\n4006381333931,5\n").await;
     let before = shop.levels().await;
@@ -95,12 +95,12 @@ async fn no_record_is_absent_while_a_row_cannot_be_read() {
 }
 
 #[tokio::test]
-async fn an_old_sheet_does_not_raise_shipped_records_silently() {
+async fn importing_an_old_file_warns_before_it_restores_shipped_units() {
     files::an_old_sheet_does_not_raise_shipped_records_silently(&Shop::sqlite()).await;
 }
 
 #[tokio::test]
-async fn a_pruned_log_does_not_hide_shipments() {
+async fn an_import_warns_about_possible_shipments_after_the_log_is_pruned() {
     let backend = Backend::sqlite().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,qty\nA,1\n").await;
@@ -112,7 +112,7 @@ async fn a_pruned_log_does_not_hide_shipments() {
 
 /// SQLite writes a page of the index of SKUs once for each transaction that changes it.
 #[tokio::test]
-async fn a_large_file_has_large_transactions() {
+async fn an_import_of_a_large_file_creates_over_a_thousand_records_per_transaction() {
     let backend = Backend::sqlite().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     let file = |units: u64| {

@@ -24,7 +24,7 @@ fn unquoted(header: &str, titles: [&str; 3], delimiter: &str) -> String {
 const STRAY: [&str; 3] = ["\"Best mug", "Plate", "Monitor 27\""];
 
 #[tokio::test]
-async fn stray_quotes_between_tabs_are_text() {
+async fn an_import_reads_stray_quotes_in_a_tab_separated_file_as_text() {
     for (header, titles) in [
         ("sku,title,qty", STRAY),
         ("title,sku,qty", STRAY),
@@ -42,7 +42,7 @@ async fn stray_quotes_between_tabs_are_text() {
 }
 
 #[tokio::test]
-async fn a_flag_decides_about_a_cell_that_holds_whole_rows() {
+async fn the_quotes_flag_decides_how_a_quoted_cell_spanning_whole_rows_is_imported() {
     for delimiter in [",", ";", "|"] {
         let shop = Shop::sqlite();
         let file = unquoted("sku,title,qty", STRAY, delimiter);
@@ -63,7 +63,7 @@ async fn a_flag_decides_about_a_cell_that_holds_whole_rows() {
 }
 
 #[tokio::test]
-async fn descriptions_of_several_lines_stay_one_cell() {
+async fn an_import_reads_a_quoted_multiline_description_as_one_cell() {
     for file in [
         "sku,note,qty\nA,\"red, green\nblue, grey\",5\n",
         "sku,qty,note\nA,5,\"Colours:\nred, green, blue\"\n",
@@ -78,7 +78,7 @@ async fn descriptions_of_several_lines_stay_one_cell() {
 }
 
 #[tokio::test]
-async fn quotes_that_are_not_doubled_are_read_if_the_cells_fit() {
+async fn an_import_accepts_unescaped_quotes_if_the_number_of_cells_fits() {
     let titles = [
         r#""Webcam, 1/2" sensor""#,
         r#""Webcam, 1/2\" sensor""#,
@@ -103,7 +103,7 @@ async fn quotes_that_are_not_doubled_are_read_if_the_cells_fit() {
 }
 
 #[tokio::test]
-async fn a_broken_quote_makes_only_its_row_invalid() {
+async fn an_import_rejects_only_the_row_that_has_a_broken_quote() {
     let shop = Shop::sqlite();
     let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
@@ -114,7 +114,7 @@ async fn a_broken_quote_makes_only_its_row_invalid() {
 }
 
 #[tokio::test]
-async fn a_row_may_lack_cells_that_are_not_read() {
+async fn an_import_accepts_a_short_row_that_lacks_only_unused_columns() {
     let shop = Shop::sqlite();
     let file = "sku,title,qty,price,note\nA,x,5\nB,x,7,1.50\nC,x,90,2.00,new\nD,x\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
@@ -128,7 +128,7 @@ async fn a_row_may_lack_cells_that_are_not_read() {
 }
 
 #[tokio::test]
-async fn what_a_csv_library_writes_is_read_back() {
+async fn an_import_reads_random_files_written_by_the_csv_crate() {
     let title = string_regex(r#"[a ,;|"\\\n]{0,8}"#).unwrap();
     let sku = string_regex(r#"S[a,;|"\\]{0,4}"#).unwrap();
     let mut seeded = TestRunner::deterministic();

@@ -21,7 +21,7 @@ fn flags_of(system: &str) -> Vec<&'static str> {
 }
 
 #[tokio::test]
-async fn the_file_of_each_system_gives_its_records_with_the_flags_of_the_manual() {
+async fn exports_of_other_shop_systems_are_imported_with_the_documented_flags() {
     for (system, file, warehouse_of_pen) in [
         ("`stock export`", fixture!("export"), 2),
         ("Shopify", fixture!("shopify"), 2),
@@ -46,7 +46,7 @@ async fn the_file_of_each_system_gives_its_records_with_the_flags_of_the_manual(
 }
 
 #[tokio::test]
-async fn a_file_without_its_flags_names_them() {
+async fn an_import_of_another_systems_export_reports_the_missing_flag() {
     for (file, flag) in [
         (fixture!("shopify"), "--warehouse 'Main Street=0'"),
         (fixture!("ebay"), "--column 'quantity=Available quantity'"),
@@ -64,7 +64,7 @@ const SHOPIFY: &str = "SKU,Unavailable (not editable),Committed (not editable),\
 const AVAILABLE: [&str; 2] = ["--column", "quantity=Available (not editable)"];
 
 #[tokio::test]
-async fn the_available_units_of_shopify_leave_out_those_of_its_orders() {
+async fn a_shopify_import_with_committed_units_advises_the_available_column() {
     let shop = Shop::sqlite();
     let file = format!("{SHOPIFY}\nA,0,2,8,10,\nB,3,0,4,7,\n");
     let offer = "--column 'quantity=Available (not editable)'";
@@ -84,7 +84,7 @@ async fn the_available_units_of_shopify_leave_out_those_of_its_orders() {
 }
 
 #[tokio::test]
-async fn available_units_get_a_warning_beside_open_orders() {
+async fn an_import_of_available_units_warns_if_the_record_has_open_orders() {
     let shop = Shop::sqlite();
     shop.apply("sku,stock\nA,10\n").await;
     let inventory = shop.inventory().await;
@@ -96,7 +96,7 @@ async fn available_units_get_a_warning_beside_open_orders() {
 }
 
 #[tokio::test]
-async fn a_header_may_have_full_width_brackets() {
+async fn an_import_recognizes_a_header_with_full_width_brackets() {
     let shop = Shop::sqlite();
     let file = "SKU,On hand (current),On hand（new）\nA,10,7\n";
     shop.apply(file).await.is_clean();
@@ -104,7 +104,7 @@ async fn a_header_may_have_full_width_brackets() {
 }
 
 #[tokio::test]
-async fn in_stock_leaves_a_record_alone() {
+async fn an_import_keeps_the_stock_for_instock_and_zeroes_it_for_outofstock() {
     let shop = Shop::sqlite();
     shop.apply("sku,stock\nA,4\nB,4\n").await;
     let file = "sku,inventory\nA,InStock\nB,OutOfStock\n";

@@ -12,7 +12,7 @@ fn file(header: &str, row: &str) -> String {
 }
 
 #[tokio::test]
-async fn each_kind_of_warning_is_printed_once_with_its_number_of_rows() {
+async fn each_kind_of_import_warning_is_printed_once_with_its_number_of_rows() {
     let shop = Shop::sqlite();
     let catalog = file("sku,product_id,stock", "Tee-#,#,10");
     shop.apply(catalog).await.is_clean();
@@ -56,7 +56,7 @@ async fn each_kind_of_warning_is_printed_once_with_its_number_of_rows() {
 }
 
 #[tokio::test]
-async fn an_unread_column_with_several_places_gets_a_warning_with_its_flag() {
+async fn an_import_warns_about_an_unmapped_column_with_several_warehouses() {
     for header in ["Warehouse Name", "Location Name"] {
         let shop = Shop::sqlite();
         let file = |second| format!("sku,{header},stock\nA,Main,1\nB,{second},2\n");

@@ -9,7 +9,7 @@ use crate::faults::database::How as DatabaseHow;
 use crate::faults::node::{How, Node};
 
 #[tokio::test]
-async fn nodes_are_paused_killed_and_taken_off_the_network() {
+async fn faults_pause_kill_and_disconnect_a_redis_container_and_are_undone() {
     let server = RedisServer::builder()
         .persistent(true)
         .start_container()
@@ -25,7 +25,7 @@ async fn nodes_are_paused_killed_and_taken_off_the_network() {
 }
 
 #[tokio::test]
-async fn databases_are_taken_off_the_network() {
+async fn the_disconnect_fault_takes_a_database_container_off_the_network() {
     is_hurt(
         &Arc::new(SqlServer::container_mysql9().await.unwrap()),
         DatabaseHow::Disconnect,

@@ -17,7 +17,7 @@ use crate::faults::node::{How, Node, NodeFault};
 use crate::record::Record;
 
 #[tokio::test]
-async fn nodes_die_forget_and_hang() {
+async fn node_faults_pause_kill_and_wipe_a_redis_server() {
     let server = RedisServer::builder()
         .persistent(true)
         .start()
@@ -43,7 +43,7 @@ async fn nodes_die_forget_and_hang() {
 }
 
 #[tokio::test]
-async fn the_database_dies_and_hangs() {
+async fn database_faults_kill_and_pause_an_sql_server() {
     let server = Arc::new(SqlServer::start().await.unwrap());
     for how in [
         DatabaseHow::Kill,
@@ -65,7 +65,7 @@ async fn the_database_dies_and_hangs() {
 }
 
 #[tokio::test]
-async fn ways_are_black_holes_in_each_direction_slow_and_reset() {
+async fn link_faults_block_delay_or_reset_connections_and_are_undone() {
     let server = RedisServer::start().await.unwrap();
     let link = Arc::new(Link {
         name: "a way".to_owned(),
@@ -130,7 +130,7 @@ async fn member(record: &Arc<Record>) -> Arc<Member> {
 }
 
 #[tokio::test]
-async fn members_are_paused_stop_themselves_and_die() {
+async fn process_faults_pause_and_kill_a_client_process_and_are_undone() {
     let record = Arc::new(Record::new());
     let member = member(&record).await;
     let stands_still = async || {

@@ -11,7 +11,7 @@ use crate::faults::Fault;
 use crate::faults::link::{Link, LinkFault, Trouble};
 
 #[tokio::test]
-async fn a_slow_way_delays_the_request_and_its_answer() {
+async fn the_slow_link_fault_delays_both_request_and_response() {
     let server = RedisServer::start().await.unwrap();
     let link = Arc::new(Link {
         name: "a way".to_owned(),

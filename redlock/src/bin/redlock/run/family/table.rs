@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_may_look_like_anything() {
+    fn proc_stat_parsing_handles_process_names_with_spaces_and_parentheses() {
         let process = parse_stat("42 (a) Z 1 (b)) S 7 40 42 0").unwrap();
         let ids = [process.pid, process.parent, process.group].map(Pid::as_raw);
         assert_eq!((ids, process.state), ([42, 7, 40], State::Running));
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn states_of_ps_may_have_further_letters() {
+    fn ps_output_parsing_ignores_extra_letters_after_the_process_state() {
         let process = parse("  42 T+s   7  40".split_ascii_whitespace()).unwrap();
         assert_eq!(process.state, State::Stopped);
     }

@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_grace_period_that_fits_lies_whole_between_sigterm_and_sigkill() {
+    fn a_job_gets_its_full_grace_period_before_sigkill_if_the_ttl_allows_it() {
         for timing in [timing(10, 3), timing(1, 0)] {
             assert_eq!(timing.usable(timing.lead()), timing.grace);
             assert_eq!(timing.warning(timing.ttl), None);
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn sigterm_comes_at_most_half_a_ttl_before_the_end() {
+    fn a_job_gets_sigterm_at_most_half_a_ttl_before_its_lock_expires() {
         for timing in [timing(4, 3), timing(4, u64::MAX)] {
             assert_eq!(timing.lead(), Duration::from_secs(2));
             assert!(timing.warning(timing.ttl).is_some());

@@ -9,7 +9,7 @@ use super::Connector;
 
 /// Once a command has got its response on a new connection, nothing can arrive on the old one any more.
 #[tokio::test]
-async fn a_broken_connection_is_ended_before_the_next_is_used() {
+async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
     let mut old = connector.get().await.unwrap();
@@ -31,7 +31,7 @@ async fn a_broken_connection_is_ended_before_the_next_is_used() {
 
 /// The client notices the end of a server before it sends anything. That tells a rejection from an unknown outcome.
 #[tokio::test]
-async fn an_ended_connection_is_not_used() {
+async fn a_connection_to_a_killed_redis_server_is_not_reused() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
     let old = connector.get().await.unwrap();
@@ -42,7 +42,7 @@ async fn an_ended_connection_is_not_used() {
 
 /// After a failover the address may belong to another server, while old connections stay open.
 #[tokio::test]
-async fn a_server_that_has_become_a_replica_is_left() {
+async fn a_redis_server_demoted_to_replica_is_not_used_until_it_is_promoted() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
     let mut old = connector.get().await.unwrap();

@@ -323,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_figure_is_summed_over_its_labels_and_is_no_other() {
+    fn a_scraped_metric_is_summed_over_its_labels_and_matched_by_its_exact_name() {
         let page = "# TYPE a counter\na{x=\"1\"} 2\na{x=\"2\"} 3\nab 9\na 1\n";
         assert_eq!((sum(page, "a"), sum(page, "c")), (6.0, 0.0));
     }

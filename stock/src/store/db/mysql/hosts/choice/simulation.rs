@@ -198,7 +198,7 @@ impl World {
 }
 
 #[test]
-fn an_instance_follows_each_promotion_and_no_replica_that_was_left_writable() {
+fn random_failovers_move_writes_to_promoted_replicas_not_to_ones_left_writable() {
     let mut rng = testkit::seeded_rng();
     for _ in 0..RUNS {
         let hosts = rng.random_range(2..=3);

@@ -81,7 +81,7 @@ fn assert_history_after(commit: Option<EntryId>, steps: &[(&'static str, &str)])
 }
 
 #[test]
-fn an_instance_follows_the_primary() {
+fn an_instance_switches_to_whichever_database_host_is_the_primary() {
     assert_history(&[
         ("rWr", "write 1"),
         ("r-r", "write 1"),
@@ -93,17 +93,17 @@ fn an_instance_follows_the_primary() {
 }
 
 #[test]
-fn an_instance_stays_while_its_host_takes_writes() {
+fn an_instance_keeps_its_database_host_while_that_host_is_writable() {
     assert_history(&[("rW", "write 1"), ("WW", "write 1"), ("Wr", "write 0")]);
 }
 
 #[test]
-fn a_replica_may_be_promoted_before_the_failure_of_the_primary_is_noticed() {
+fn failover_works_if_the_replica_is_promoted_just_before_the_primary_goes_silent() {
     assert_history(&[("Wr", "write 0"), ("WW", "write 0"), ("-W", "write 1")]);
 }
 
 #[test]
-fn a_replica_that_was_promoted_beside_the_primary_is_used_once_the_primary_is_gone() {
+fn a_replica_promoted_beside_a_live_primary_is_used_once_the_primary_is_gone() {
     let promoted = [("Wr", "write 0"), ("WW", "write 0"), ("WW", "write 0")];
     for rest in [
         // The old primary stops, and later comes back writable. The instance must stay on the promoted replica.
@@ -129,7 +129,7 @@ fn a_replica_that_was_promoted_beside_the_primary_is_used_once_the_primary_is_go
 }
 
 #[test]
-fn a_replica_that_may_still_replicate_follows_only_a_running_primary() {
+fn a_writable_host_that_may_still_replicate_takes_over_only_from_a_live_primary() {
     for [beside, silent, stopped, read_only] in [["WF", "-F", "xF", "rF"], ["WU", "-U", "xU", "rU"]]
     {
         let forgotten = [("Wr", "write 0"), (beside, "write 0"), (beside, "write 0")];
@@ -162,7 +162,7 @@ fn a_replica_that_restarts_writable_during_an_outage_of_the_primary_is_not_used(
 }
 
 #[test]
-fn of_two_writable_hosts_the_one_that_replicates_is_not_chosen_in_an_outage_of_the_other() {
+fn a_writable_host_that_replicates_is_not_chosen_when_the_other_writer_fails() {
     let tie = "neither [0, 1]";
     assert_history(&[("WF", tie), ("xF", tie), ("WF", tie), ("Wr", "write 0")]);
     assert_history(&[
@@ -178,7 +178,7 @@ fn of_two_writable_hosts_the_one_that_replicates_is_not_chosen_in_an_outage_of_t
 }
 
 #[test]
-fn of_two_writable_hosts_one_that_may_lack_a_change_is_chosen_only_by_the_operator() {
+fn a_writable_host_that_may_lack_a_commit_takes_over_only_by_operator_action() {
     let tie = "neither [0, 1]";
     for outage in ["xW", "xB", "x?"] {
         assert_history(&[("AW", tie), (outage, tie)]);
@@ -188,7 +188,7 @@ fn of_two_writable_hosts_one_that_may_lack_a_change_is_chosen_only_by_the_operat
 }
 
 #[test]
-fn the_primary_goes_on_after_an_outage_unless_other_instances_may_have_moved() {
+fn a_recovered_primary_is_used_again_unless_other_instances_may_have_failed_over() {
     let tie = "neither [0, 1]";
     let detached = [("Ar", "write 0"), ("AW", "write 0"), ("AW", "write 0")];
     for rest in [
@@ -214,14 +214,14 @@ fn the_primary_goes_on_after_an_outage_unless_other_instances_may_have_moved() {
 }
 
 #[test]
-fn a_successor_needs_no_commit_that_the_primary_has_lost_in_a_restore() {
+fn failover_does_not_require_a_commit_that_the_primary_lost_in_a_restore() {
     let beside = ("AA", "write 0");
     let steps = [("Ar", "write 0"), beside, beside, beside, ("xA", "write 1")];
     assert_history_after(Some(entry('B')), &steps);
 }
 
 #[test]
-fn a_ring_of_two_fails_over_although_both_hosts_replicate() {
+fn failover_works_between_two_hosts_that_replicate_from_each_other() {
     assert_history(&[("Fr", "write 0"), ("-r", "write 0"), ("-F", "write 1")]);
     assert_history(&[("F-", "write 0"), ("-F", "write 1")]);
     assert_history(&[("FF", "neither [0, 1]"), ("rF", "write 1")]);
@@ -229,7 +229,7 @@ fn a_ring_of_two_fails_over_although_both_hosts_replicate() {
 }
 
 #[test]
-fn only_the_end_of_the_writer_lets_a_second_host_in() {
+fn the_failure_of_another_host_does_not_move_writes_off_the_primary() {
     assert_history(&[
         ("Wrr", "write 0"),
         ("WWr", "write 0"),
@@ -253,7 +253,7 @@ fn galera_instances_settle_on_the_first_synced_node() {
 }
 
 #[test]
-fn an_instance_that_must_choose_between_two_writers_uses_neither() {
+fn an_instance_that_must_choose_between_two_writable_hosts_uses_neither() {
     assert_history(&[("WrW", "neither [0, 2]"), ("rrW", "write 2")]);
     assert_history(&[("GH", "neither [0, 1]"), ("Gj", "write 0")]);
     assert_history(&[("GGH", "neither [0, 2]"), ("GGx", "write 0")]);
@@ -265,7 +265,7 @@ fn an_instance_that_must_choose_between_two_writers_uses_neither() {
 }
 
 #[test]
-fn a_former_primary_is_used_only_after_it_was_a_replica() {
+fn a_former_primary_gets_writes_again_only_after_it_was_seen_read_only() {
     assert_history(&[
         ("Wr", "write 0"),
         ("-W", "write 1"),
@@ -287,12 +287,12 @@ fn a_former_primary_is_used_only_after_it_was_a_replica() {
 }
 
 #[test]
-fn an_instance_starts_on_a_replica_and_waits_for_a_writer() {
+fn an_instance_reads_from_a_replica_until_a_writable_host_appears() {
     assert_history(&[("--", "none"), ("-r", "read 1"), ("Wr", "write 0")]);
 }
 
 #[test]
-fn a_former_primary_stays_out_while_its_successor_is_read_only() {
+fn a_former_primary_gets_no_writes_when_its_successor_becomes_read_only() {
     assert_history(&[
         ("Wr", "write 0"),
         ("-W", "write 1"),
@@ -318,7 +318,7 @@ fn a_former_primary_stays_out_while_its_successor_is_read_only() {
 }
 
 #[test]
-fn a_former_primary_is_remembered_across_a_time_without_a_writer() {
+fn a_former_primary_stays_excluded_after_a_period_without_a_writable_host() {
     assert_history(&[
         ("Wr", "write 0"),
         ("rr", "read 0"),
@@ -335,7 +335,7 @@ fn a_former_primary_is_remembered_across_a_time_without_a_writer() {
 }
 
 #[test]
-fn a_donor_is_used_only_if_no_node_is_synced() {
+fn a_galera_donor_is_used_only_if_no_node_is_synced() {
     assert_history(&[
         ("jd-", "write 1"),
         ("jdG", "write 2"),
@@ -347,7 +347,7 @@ fn a_donor_is_used_only_if_no_node_is_synced() {
 }
 
 #[test]
-fn a_node_that_joins_a_new_cluster_is_used_again() {
+fn a_galera_node_that_joins_a_new_cluster_is_used_again() {
     assert_history(&[
         ("G-", "write 0"),
         ("--", "write 0"),

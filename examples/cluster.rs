@@ -1,4 +1,5 @@
-//! Locks on a Redis Cluster. The whole cluster is one node, and each name lives on one of its shards.
+//! Locks on a Redis Cluster. The whole cluster is one node, and each name lives on one of its
+//! shards.
 //!
 //! `cargo run -p examples --example cluster` starts a cluster of three shards. To use your own, add
 //! its URL as an argument: `redis+cluster://10.0.0.1,10.0.0.2`.

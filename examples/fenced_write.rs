@@ -1,11 +1,13 @@
 //! A write to MySQL that is refused if its lock was lost.
 //!
-//! No lock can stop a process that was paused between its last check of the lease and its write. The database can: each
-//! row stores the largest fencing token so far, and refuses smaller ones. A new holder first *claims* the row with its
-//! token, and then reads it. Otherwise it could read a value that an older holder is about to overwrite.
+//! No lock can stop a process that was paused between its last check of the lease and its write.
+//! The database can: each row stores the largest fencing token so far, and refuses smaller ones. A
+//! new holder first *claims* the row with its token, and then reads it. Otherwise it could read a
+//! value that an older holder is about to overwrite.
 //!
-//! Run it with `DATABASE_URL=mysql://user:password@host/database cargo run -p examples --example fenced_write`. Without
-//! this variable it starts a database server, and without `REDLOCK_NODES` also Redis servers.
+//! Run it with `DATABASE_URL=mysql://user:password@host/database cargo run -p examples --example
+//! fenced_write`. Without this variable it starts a database server, and without `REDLOCK_NODES`
+//! also Redis servers.
 
 mod nodes;
 
@@ -132,7 +134,8 @@ impl Prices {
         Ok(Self { pool, id })
     }
 
-    /// Refuses smaller tokens from now on, and returns the price. `None` if a larger token has come before.
+    /// Refuses smaller tokens from now on, and returns the price. `None` if a larger token has come
+    /// before.
     async fn claim(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
         let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence <= ?";

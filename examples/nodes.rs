@@ -10,7 +10,8 @@ use testkit::RedisServer;
 #[derive(Debug)]
 pub(crate) struct Nodes {
     urls: Vec<String>,
-    /// The servers that were started for the example, which may stop them. Empty if `REDLOCK_NODES` is used.
+    /// The servers that were started for the example, which may stop them. Empty if
+    /// `REDLOCK_NODES` is used.
     pub(crate) own: Vec<RedisServer>,
 }
 
@@ -39,8 +40,8 @@ impl Nodes {
 
     /// A builder with these nodes.
     pub(crate) fn builder(&self) -> Builder {
-        // A fresh server does not vote until every lease that it may have forgotten is over. Our own servers have
-        // forgotten nothing.
+        // A fresh server does not vote until every lease that it may have forgotten is over. Our
+        // own servers have forgotten nothing.
         let guard = if self.own.is_empty() {
             RestartGuard::MaxTtl
         } else {

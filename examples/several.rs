@@ -1,8 +1,8 @@
 //! Several resources under one lock, all or nothing.
 //!
-//! If an order of two articles held one while it waits for the other, two orders could wait for each other for ever.
-//! With one lock on both, the order of the names makes no difference. Run it with
-//! `cargo run -p examples --example several`. Set `REDLOCK_NODES` to use your own nodes.
+//! If an order of two articles held one while it waits for the other, two orders could wait for
+//! each other for ever. With one lock on both, the order of the names makes no difference. Run it
+//! with `cargo run -p examples --example several`. Set `REDLOCK_NODES` to use your own nodes.
 
 mod nodes;
 

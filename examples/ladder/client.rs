@@ -1,7 +1,7 @@
 //! A client that can die or pause between any two of its commands.
 //!
-//! Locks fail in the gaps between commands, but in practice a gap is hit once in a million times. Here a schedule
-//! chooses the gap. The lock itself is written in the usual way.
+//! Locks fail in the gaps between commands, but in practice a gap is hit once in a million times.
+//! Here a schedule chooses the gap. The lock itself is written in the usual way.
 
 use std::fmt;
 use std::sync::Arc;

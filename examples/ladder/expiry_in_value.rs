@@ -1,5 +1,5 @@
-//! Rungs 7 and 8: a lock whose value is its expiry time, taken over by `GETSET` when that has passed, and a common Lua
-//! version of it.
+//! Rungs 7 and 8: a lock whose value is its expiry time, taken over by `GETSET` when that has
+//! passed, and a common Lua version of it.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use super::world::{LONG, SHORT, World};
 const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
 const SET_OR_EXPIRE: &str = include_str!("set_or_expire.lua");
 
-/// The value is the expiry time, by the clock of the client that set it. The key itself never expires.
+/// The value is the expiry time, by the clock of the client that set it. The key itself never
+/// expires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExpiryInValue;
 
@@ -118,8 +119,8 @@ async fn taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Res
     Ok(acquire(lock, &mut other, &key, LONG).await?.is_some())
 }
 
-/// A lock has expired. Two clients see that, and both reach their third command, the GETSET. When the winner has
-/// released the lock, is it free?
+/// A lock has expired. Two clients see that, and both reach their third command, the GETSET. When
+/// the winner has released the lock, is it free?
 async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut gone = world.client().await?;
     acquire(lock, &mut gone, &key, SHORT)

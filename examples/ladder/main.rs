@@ -1,8 +1,8 @@
 //! The ladder to Redlock: common locks, each with a flaw that the next one fixes.
 //!
-//! Each rung runs on real Redis servers, under a schedule that triggers its flaw: clients die or pause exactly in the
-//! critical gap. So the flaw appears every time, instead of once in a million times. Then the same schedule runs on the
-//! next rung. Run it with
+//! Each rung runs on real Redis servers, under a schedule that triggers its flaw: clients die or
+//! pause exactly in the critical gap. So the flaw appears every time, instead of once in a million
+//! times. Then the same schedule runs on the next rung. Run it with
 //!
 //! ```text
 //! cargo run -p examples --example ladder

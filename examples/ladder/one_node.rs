@@ -1,5 +1,5 @@
-//! Rungs 10 and 11: one server that restarts without its keys, and Redlock on three servers, one of which does the
-//! same.
+//! Rungs 10 and 11: one server that restarts without its keys, and Redlock on three servers, one of
+//! which does the same.
 
 use anyhow::{Context as _, bail};
 use redlock::{LockError, Redlock, RestartGuard};
@@ -69,8 +69,8 @@ async fn on_three(world: &World) -> anyhow::Result<Seen> {
 /// A lock manager of one process, on these nodes.
 pub(crate) fn over(nodes: &[RedisServer]) -> anyhow::Result<Redlock> {
     let builder = Redlock::builder().nodes(nodes.iter().map(RedisServer::url));
-    // With the guard, the restarted node could not vote at all. This test shows that the two other nodes are enough.
-    // The second setting is for busy machines.
+    // With the guard, the restarted node could not vote at all. This test shows that the two other
+    // nodes are enough. The second setting is for busy machines.
     let builder = builder.restart_guard(RestartGuard::Off);
     Ok(builder.node_timeout(PATIENT).build()?)
 }

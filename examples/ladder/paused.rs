@@ -1,4 +1,5 @@
-//! Rungs 12 and 13: a holder that is paused for longer than its lease, and a store that refuses late writes.
+//! Rungs 12 and 13: a holder that is paused for longer than its lease, and a store that refuses
+//! late writes.
 
 use std::sync::mpsc;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use super::world::World;
 
 const FENCED_WRITE: &str = include_str!("fenced_write.lua");
 
-/// The first holder is paused for this time. It is long enough to renew the second lease on a busy machine.
+/// The first holder is paused for this time. It is long enough to renew the second lease on a busy
+/// machine.
 const TTL: Duration = Duration::from_secs(2);
 
 /// Whether the store checks tokens.
@@ -40,8 +42,8 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     })
 }
 
-/// The first holder is paused between its check of the lease and its write. Does its old work overwrite that of the
-/// second holder?
+/// The first holder is paused between its check of the lease and its write. Does its old work
+/// overwrite that of the second holder?
 async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result<bool> {
     let (holds, held) = oneshot::channel();
     let (wake, woken) = mpsc::channel();

@@ -1,5 +1,5 @@
-//! Rungs 2 and 3: `SETNX`, which stays locked if its holder dies, and `SETNX` then `EXPIRE`, which stays locked if the
-//! holder dies in between.
+//! Rungs 2 and 3: `SETNX`, which stays locked if its holder dies, and `SETNX` then `EXPIRE`, which
+//! stays locked if the holder dies in between.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Rungs 4 to 6: `SET NX PX`, released by a plain `DEL`, by `GET` and `DEL` with an owner's value, and by a
-//! compare-and-delete script.
+//! Rungs 4 to 6: `SET NX PX`, released by a plain `DEL`, by `GET` and `DEL` with an owner's value,
+//! and by a compare-and-delete script.
 
 use std::time::Duration;
 
@@ -124,8 +124,8 @@ pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
     })
 }
 
-/// The first holder releases late: its lock has expired, and the second client has it. Does the third client get it
-/// too?
+/// The first holder releases late: its lock has expired, and the second client has it. Does the
+/// third client get it too?
 async fn two_at_once(
     world: &World,
     lock: impl Lock,

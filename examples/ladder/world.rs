@@ -62,7 +62,8 @@ impl World {
         format!("lock:{}", self.keys.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Runs many trials of a schedule at once, each with its own key. The schedule returns whether the flaw appeared.
+    /// Runs many trials of a schedule at once, each with its own key. The schedule returns whether
+    /// the flaw appeared.
     pub(crate) async fn trials<F>(&self, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
     where
         F: Future<Output = anyhow::Result<bool>>,

@@ -25,7 +25,8 @@ pub(crate) struct Args {
     /// Leases that many-leases holds
     #[arg(long, default_value_t = 100_000)]
     pub(crate) leases: u32,
-    /// How long many-leases holds them, in seconds [default: 180 if many-leases is named or with --full, else 35]
+    /// How long many-leases holds them, in seconds [default: 180 if many-leases is named or with
+    /// --full, else 35]
     #[arg(long, value_parser = seconds)]
     hold: Option<Duration>,
     /// Everything at full length
@@ -107,7 +108,8 @@ impl Args {
         }
     }
 
-    /// How long `many-leases` holds its leases. Even the short time is longer than their ttl, so every lease is renewed.
+    /// How long `many-leases` holds its leases. Even the short time is longer than their ttl, so
+    /// every lease is renewed.
     pub(crate) fn hold(&self) -> Duration {
         let asked_for = self.full || self.workloads.contains(&Workload::ManyLeases);
         self.hold

@@ -15,8 +15,8 @@ use serde_json::Value;
 use self::bare::{Bare, Claim, Commands};
 use self::etcd::Etcd;
 
-/// The ttl of all locks except those of `many-leases`. It is longer than any turn, so that a key that is left behind does not
-/// expire before it is counted.
+/// The ttl of all locks except those of `many-leases`. It is longer than any turn, so that a key
+/// that is left behind does not expire before it is counted.
 pub(crate) const TTL: Duration = Duration::from_secs(60);
 /// The longest warm-up.
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -25,7 +25,8 @@ const WARM_UP: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
-    /// This crate with its defaults. Only the restart guard is off, because the nodes have just been started.
+    /// This crate with its defaults. Only the restart guard is off, because the nodes have just
+    /// been started.
     Redlock,
     /// The same in the program of `--release`.
     Release,
@@ -35,8 +36,8 @@ pub(crate) enum Kind {
     Bare,
     /// A short script with a fencing token, through the redis crate.
     PlainScript,
-    /// The published crate with its defaults: random pauses of up to 200 ms between attempts, and a response timeout of
-    /// 500 ms.
+    /// The published crate with its defaults: random pauses of up to 200 ms between attempts, and a
+    /// response timeout of 500 ms.
     Rslock,
     /// The locks of etcd, on a cluster of three nodes.
     Etcd,
@@ -131,7 +132,8 @@ impl Contender {
         Ok(Held::Redlock(redlock.lock(key).ttl(ttl).await?))
     }
 
-    /// Asks the nodes once, without waiting and without a second try. `None` if the lock is refused.
+    /// Asks the nodes once, without waiting and without a second try. `None` if the lock is
+    /// refused.
     pub(crate) async fn try_acquire(&self, key: &str) -> Option<Held> {
         match self {
             Self::Redlock(redlock) => redlock.try_lock(key).await.ok().map(Held::Redlock),
@@ -162,7 +164,8 @@ impl Contender {
         }
     }
 
-    /// Ends the scope of a guard. Only this crate releases a guard that is dropped, so the others wait for their release.
+    /// Ends the scope of a guard. Only this crate releases a guard that is dropped, so the others
+    /// wait for their release.
     pub(crate) async fn end_scope(&self, held: Held) -> anyhow::Result<()> {
         match held {
             Held::Redlock(guard) => drop(guard),
@@ -213,7 +216,8 @@ pub(crate) async fn ours(urls: &[String], ttl: Duration) -> anyhow::Result<Redlo
     bail!("the nodes do not answer")
 }
 
-/// Returns a manager for a cluster. It uses a factory, so that releases without the URL of a cluster can take part.
+/// Returns a manager for a cluster. It uses a factory, so that releases without the URL of a
+/// cluster can take part.
 fn ours_on_cluster(urls: Vec<String>) -> anyhow::Result<Redlock> {
     let client = ClusterClient::builder(urls)
         .retries(0)

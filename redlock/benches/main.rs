@@ -1,7 +1,8 @@
 //! Compares the lock with `rslock` and with a bare lock, on the same nodes in the same run.
 //!
-//! `cargo bench -p redlock` starts five Redis servers, and lets the contenders take turns in every round. It prints all
-//! figures, and then the tables of `docs/benchmarks.md`. `cargo bench -p redlock -- --help` lists the options.
+//! `cargo bench -p redlock` starts five Redis servers, and lets the contenders take turns in every
+//! round. It prints all figures, and then the tables of `docs/benchmarks.md`. `cargo bench -p
+//! redlock -- --help` lists the options.
 //!
 //! The run fails if a contender other than `rslock` leaves a lock key on any node.
 
@@ -30,7 +31,8 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     let args = Args::parse();
     let runtime = runtime(args.current_thread)?;
-    // Runs on a worker thread, like the tasks of an application. The thread in `block_on` is slower to wake.
+    // Runs on a worker thread, like the tasks of an application. The thread in `block_on` is slower
+    // to wake.
     let task = match args.worker.clone() {
         Some(orders) => runtime.spawn(worker::work(orders)),
         None => runtime.spawn(measure(args)),

@@ -8,7 +8,8 @@ use redis::aio::MultiplexedConnection;
 use redis::{AsyncCommands as _, InfoDict};
 use testkit::{Mode, Proxy, RedisServer};
 
-/// How long releases may take to arrive. This is shorter than the ttl, so that no key expires meanwhile.
+/// How long releases may take to arrive. This is shorter than the ttl, so that no key expires
+/// meanwhile.
 const DRAINED_WITHIN: Duration = Duration::from_secs(20);
 /// The prefix of keys that are no locks: token counters, and the longest lease time of the clients.
 const NO_LOCKS: &[u8] = b"redlock:";
@@ -99,7 +100,8 @@ impl Servers {
         info.get("used_memory").context("INFO has no used_memory")
     }
 
-    /// Returns the seconds that a key of the first node has left, as the median of a sample. Zero if it has no key.
+    /// Returns the seconds that a key of the first node has left, as the median of a sample. Zero
+    /// if it has no key.
     pub(crate) async fn life_of_keys(&self) -> anyhow::Result<f64> {
         let mut connection = self.connections[0].clone();
         let mut scan = redis::cmd("SCAN");
@@ -126,8 +128,8 @@ impl Servers {
         Ok(())
     }
 
-    /// Waits until no lock key is left, then empties the nodes. Returns the number of keys that were still there after
-    /// the timeout.
+    /// Waits until no lock key is left, then empties the nodes. Returns the number of keys that
+    /// were still there after the timeout.
     pub(crate) async fn drained(&self) -> anyhow::Result<usize> {
         let started = Instant::now();
         let mut left = self.lock_keys().await?;

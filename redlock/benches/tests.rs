@@ -7,7 +7,8 @@ use testkit::measure::{Test, missing_rows, run_bench};
 pub(crate) const ALL: &[Test] =
     testkit::tests![every_documented_run_of_the_lock_bench_measures_the_lock];
 
-/// The options that make a run short. They come last, so they override the options in benchmarks.md.
+/// The options that make a run short. They come last, so they override the options in
+/// benchmarks.md.
 const BRIEFLY: [&str; 4] = ["--rounds=1", "--seconds=0.1", "--leases=100", "--hold=0.5"];
 
 fn every_documented_run_of_the_lock_bench_measures_the_lock() {

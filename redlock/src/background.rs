@@ -1,5 +1,5 @@
-//! The background thread of the crate. Connections and renewals run there, so they continue while callers block and
-//! when `main` is about to return.
+//! The background thread of the crate. Connections and renewals run there, so they continue while
+//! callers block and when `main` is about to return.
 
 use std::cell::OnceCell;
 use std::future::poll_fn;
@@ -27,8 +27,8 @@ thread_local! {
 /// The runtime of the background thread, and the process that started it.
 static RUNTIME: Mutex<Option<(u32, Handle)>> = Mutex::new(None);
 
-/// Starts `task` on the background thread. With tokio's clock, it starts in the caller's runtime, because tests pause
-/// that clock. Without a runtime to run it, `task` is dropped.
+/// Starts `task` on the background thread. With tokio's clock, it starts in the caller's runtime,
+/// because tests pause that clock. Without a runtime to run it, `task` is dropped.
 pub(crate) fn spawn(
     clock: Clock,
     task: impl Future<Output = ()> + Send + 'static,
@@ -49,8 +49,8 @@ pub(crate) async fn with_timers<F: Future>(future: F) -> F::Output {
     poll_fn(|cx| in_runtime(|| future.as_mut().poll(cx))).await
 }
 
-/// Calls `poll` in the caller's tokio runtime. If the caller has none, the background thread drives the timers that
-/// `poll` creates.
+/// Calls `poll` in the caller's tokio runtime. If the caller has none, the background thread drives
+/// the timers that `poll` creates.
 pub(crate) fn in_runtime<T>(poll: impl FnOnce() -> T) -> T {
     // Use the caller's runtime if it has one. Check the task id first, because that is cheaper than
     // cloning the runtime's handle.
@@ -82,8 +82,8 @@ fn logger() -> Option<mpsc::SyncSender<LogLine>> {
     LOGGER.try_with(|logger| logger.get().cloned()).ok()?
 }
 
-/// Returns the runtime of the background thread. The first call starts it; so does the first call after a fork, which
-/// copies no threads.
+/// Returns the runtime of the background thread. The first call starts it; so does the first call
+/// after a fork, which copies no threads.
 pub(crate) fn runtime() -> io::Result<Handle> {
     let process = std::process::id();
     let mut started = RUNTIME.lock();

@@ -1,5 +1,6 @@
-//! The clock that leases are measured with. It is monotonic, and runs while the computer is suspended: a lease must end
-//! although the lid of a laptop is closed. On Linux, the `Instant` of the standard library stops then.
+//! The clock that leases are measured with. It is monotonic, and runs while the computer is
+//! suspended: a lease must end although the lid of a laptop is closed. On Linux, the `Instant` of
+//! the standard library stops then.
 
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime};
@@ -51,7 +52,8 @@ impl Clock {
         }
     }
 
-    /// Returns tokio's clock with a time of day that is `seconds` ahead of the right one. The system's clock stays as it is.
+    /// Returns tokio's clock with a time of day that is `seconds` ahead of the right one. The
+    /// system's clock stays as it is.
     pub(crate) fn wrong_by(self, seconds: i64) -> Self {
         match self {
             Self::System => self,
@@ -92,8 +94,8 @@ fn unix_time() -> Duration {
         .unwrap_or_default()
 }
 
-/// Returns a point before any instant of a test. A paused clock starts at the real time at which it was made, so an
-/// anchor taken at its first use could be later than the clock of another runtime.
+/// Returns a point before any instant of a test. A paused clock starts at the real time at which it
+/// was made, so an anchor taken at its first use could be later than the clock of another runtime.
 fn anchor() -> Instant {
     static ANCHOR: OnceLock<Instant> = OnceLock::new();
     let day = Duration::from_secs(24 * 60 * 60);

@@ -25,11 +25,12 @@ pub enum LockError {
     Contended {
         /// The requested resource.
         resource: String,
-        /// The rest of the holder's lease, or `max_ttl` if the key never expires. It is an upper bound if the holder
-        /// releases, and says nothing if the holder renews.
+        /// The rest of the holder's lease, or `max_ttl` if the key never expires. It is an upper
+        /// bound if the holder releases, and says nothing if the holder renews.
         retry_after: Duration,
-        /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client has set it. `None` if
-        /// no client is known to hold a quorum of nodes, for example because several ask at the same moment.
+        /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client
+        /// has set it. `None` if no client is known to hold a quorum of nodes, for example because
+        /// several ask at the same moment.
         holder: Option<String>,
         /// Whether keys that never expire leave no quorum. Such a key is no lease, and may be data
         /// of an application, so the message does not show it.
@@ -69,7 +70,8 @@ pub enum LockError {
         /// Why the last round failed.
         last: Box<LockError>,
     },
-    /// The ttl cannot make a lease. No I/O was done unless the problem is [`UsedUp`](TtlProblem::UsedUp).
+    /// The ttl cannot make a lease. No I/O was done unless the problem is
+    /// [`UsedUp`](TtlProblem::UsedUp).
     #[error("ttl of {ttl:?} is invalid: {problem}")]
     #[non_exhaustive]
     InvalidTtl {
@@ -194,8 +196,8 @@ pub enum LossReason {
 }
 
 impl LockError {
-    /// Whether another client holds the lock, or held it until the time to wait was over. Otherwise the nodes or the
-    /// request are the reason.
+    /// Whether another client holds the lock, or held it until the time to wait was over. Otherwise
+    /// the nodes or the request are the reason.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -210,8 +212,8 @@ impl LockError {
         matches!(self.reason(), Self::Contended { .. })
     }
 
-    /// Returns when the lock is free if its holder neither renews nor releases, or when restarted nodes vote again.
-    /// `None` if the time is unknown, or if the request can never succeed.
+    /// Returns when the lock is free if its holder neither renews nor releases, or when restarted
+    /// nodes vote again. `None` if the time is unknown, or if the request can never succeed.
     pub fn retry_after(&self) -> Option<Duration> {
         match self.reason() {
             Self::Contended { retry_after, .. } => Some(*retry_after),

@@ -1,4 +1,5 @@
-//! Deliberate bugs that tests can switch on. The simulation, a seeded test or a chaos scenario must find each of them.
+//! Deliberate bugs that tests can switch on. The simulation, a seeded test or a chaos scenario must
+//! find each of them.
 //!
 //! Without the feature `failpoints` this module does nothing.
 
@@ -16,7 +17,8 @@ pub(crate) const fn planted(_name: &str) -> bool {
 
 #[cfg(test)]
 thread_local! {
-    /// The bug of a unit test. Unit tests share their process, so each plants a bug only in its own thread.
+    /// The bug of a unit test. Unit tests share their process, so each plants a bug only in its own
+    /// thread.
     pub(crate) static PLANTED: std::cell::Cell<&'static str> = const { std::cell::Cell::new("") };
 }
 

@@ -6,11 +6,12 @@ use parking_lot::Mutex;
 /// The number of slots. Two keys with the same slot evict each other.
 const SLOTS: usize = 4096;
 
-/// Keeps the newest value for some thousand keys, in a table of fixed size. Any value may be evicted, so it is only used
-/// for optimisations.
+/// Keeps the newest value for some thousand keys, in a table of fixed size. Any value may be
+/// evicted, so it is only used for optimisations.
 pub(crate) struct KeyCache<V> {
-    /// Each slot has the hash of its key, because a value must not spread to other keys: one very large token would
-    /// make their proposals too large. Made for the first value, so an unused cache costs neither a hash nor a lock.
+    /// Each slot has the hash of its key, because a value must not spread to other keys: one very
+    /// large token would make their proposals too large. Made for the first value, so an unused
+    /// cache costs neither a hash nor a lock.
     slots: OnceLock<Mutex<Slots<V>>>,
 }
 
@@ -33,7 +34,8 @@ impl<V: Copy> KeyCache<V> {
         (found == hash).then_some(value)
     }
 
-    /// Replaces the value for `key` with the result of `update`, which may be called twice. `None` changes nothing.
+    /// Replaces the value for `key` with the result of `update`, which may be called twice. `None`
+    /// changes nothing.
     pub(crate) fn update(
         &self,
         key: &(impl Hash + ?Sized),

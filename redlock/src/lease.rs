@@ -32,8 +32,8 @@ use crate::protocol::renewal::Pace;
 use crate::protocol::resource::{Claim, Resource};
 use crate::round::nodes::Nodes;
 
-/// A held lock, as [`run`](crate::LockRequest::run) lends it to the work. It can be watched and extended, but only its
-/// guard can release it.
+/// A held lock, as [`run`](crate::LockRequest::run) lends it to the work. It can be watched and
+/// extended, but only its guard can release it.
 #[derive(Clone)]
 pub struct Lease {
     inner: Arc<Inner>,
@@ -52,8 +52,9 @@ struct Inner {
     /// Made on demand, because few callers ask and a process may hold many leases.
     resource: OnceLock<Box<Resource>>,
     state: Mutex<State>,
-    /// Held while an extension or a heal is sent and while the lease ends, so that on every connection the release is last.
-    /// Separate from the lock of `state`, because sending may run callbacks.
+    /// Held while an extension or a heal is sent and while the lease ends, so that on every
+    /// connection the release is last. Separate from the lock of `state`, because sending may run
+    /// callbacks.
     sending: Mutex<()>,
     over: Notify,
 }
@@ -67,8 +68,8 @@ struct State {
     pace: Pace,
     /// When to renew next. `None` without renewal.
     renew_at: Option<Moment>,
-    /// Whether the lease waits for the task that it was handed to. That task may never be polled again, so the lease is
-    /// not renewed meanwhile.
+    /// Whether the lease waits for the task that it was handed to. That task may never be polled
+    /// again, so the lease is not renewed meanwhile.
     is_untaken: bool,
     /// Set once, when the lease is over.
     loss: Option<LossReason>,
@@ -126,8 +127,8 @@ impl Lease {
         lease
     }
 
-    /// Returns the fencing token. It is larger than that of every earlier lease of the resource. Only readers of a shared
-    /// lock may have the token of other readers.
+    /// Returns the fencing token. It is larger than that of every earlier lease of the resource.
+    /// Only readers of a shared lock may have the token of other readers.
     pub fn fence(&self) -> FencingToken {
         self.inner.grant.token
     }
@@ -151,8 +152,9 @@ impl Lease {
         resource.get_or_init(|| Box::new(Resource::of_keys(grant.claim.keys(), grant.prefix_len)))
     }
 
-    /// Whether another process held this lock or waited for it in the second before the nodes granted it. It is a hint
-    /// for holders that can keep their turn short. It is false after a request that does not wait.
+    /// Whether another process held this lock or waited for it in the second before the nodes
+    /// granted it. It is a hint for holders that can keep their turn short. It is false after a
+    /// request that does not wait.
     pub fn was_contended(&self) -> bool {
         self.inner.grant.was_contended
     }
@@ -163,13 +165,14 @@ impl Lease {
             .unwrap_or_default()
     }
 
-    /// Whether the lease is valid now. Work that must be under the lock has to end within [`validity`](Self::validity).
+    /// Whether the lease is valid now. Work that must be under the lock has to end within
+    /// [`validity`](Self::validity).
     pub fn is_valid(&self) -> bool {
         !self.validity().is_zero()
     }
 
-    /// Resolves when the lease is over, with the reason. Any number of tasks may wait. The future does not keep the
-    /// lease alive.
+    /// Resolves when the lease is over, with the reason. Any number of tasks may wait. The future
+    /// does not keep the lease alive.
     ///
     /// A hung node cannot delay the future: it resolves at the end of the validity at the latest.
     ///
@@ -202,7 +205,8 @@ impl Lease {
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: if the future is dropped, the lease stays as it was. Some nodes may keep the key longer.
+    /// Cancel-safe: if the future is dropped, the lease stays as it was. Some nodes may keep the
+    /// key longer.
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
         let nodes = &self.inner.nodes;
         nodes
@@ -218,7 +222,8 @@ impl Lease {
         Ok(())
     }
 
-    /// Renews the lease after at most a sixteenth of its ttl from now on. For the `redlock` command.
+    /// Renews the lease after at most a sixteenth of its ttl from now on. For the `redlock`
+    /// command.
     #[doc(hidden)]
     pub fn renew_fast(&self) {
         let Inner { grant, nodes, .. } = &*self.inner;
@@ -248,7 +253,8 @@ impl Lease {
         &self.inner.grant.claim
     }
 
-    /// Returns the remaining validity, if the lease is valid. Changes nothing, so it may be called under other locks.
+    /// Returns the remaining validity, if the lease is valid. Changes nothing, so it may be called
+    /// under other locks.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
         let state = self.inner.state.lock();
         let left = state.end().since(now);
@@ -278,7 +284,8 @@ impl Lease {
         state.loss
     }
 
-    /// Ends the lease for its guard. The error is why it was over before. After this returns, no extension or heal is sent.
+    /// Ends the lease for its guard. The error is why it was over before. After this returns, no
+    /// extension or heal is sent.
     pub(crate) fn release(&self, now: Moment) -> Result<(), LossReason> {
         // Mark the lease as lost if its deadline has passed, so that the release reports the loss.
         self.loss_at(now);

@@ -18,23 +18,25 @@
 //!
 //! # The algorithm
 //!
-//! The client locks a *resource* by setting its key on every *node* to a unique value, for a limited time, the *ttl*
-//! (`SET key value NX PX ttl`). One request to all nodes is a *round*. The lock is won when a *quorum* of nodes
-//! (⌊N/2⌋ + 1) grants it. Two quorums always share a node, so no two clients can win. The won lock is a *lease*. Its
-//! *validity* is the ttl, less the time since the client began to send, less the *drift* that clocks may have. If no
-//! quorum is possible, the client deletes the keys again.
+//! The client locks a *resource* by setting its key on every *node* to a unique value, for a
+//! limited time, the *ttl* (`SET key value NX PX ttl`). One request to all nodes is a *round*. The
+//! lock is won when a *quorum* of nodes (⌊N/2⌋ + 1) grants it. Two quorums always share a node, so
+//! no two clients can win. The won lock is a *lease*. Its
+//! *validity* is the ttl, less the time since the client began to send, less the *drift* that
+//! clocks may have. If no quorum is possible, the client deletes the keys again.
 //!
-//! A [`Guard`] owns the lease. While the guard lives, the lease is *renewed* after at most a third of its ttl. A
-//! renewal needs a quorum of all N nodes that still hold the value. A lease that is not renewed in time is lost:
-//! [`Lease::lost`] resolves, and [`LockRequest::run`] cancels the work.
+//! A [`Guard`] owns the lease. While the guard lives, the lease is *renewed* after at most a third
+//! of its ttl. A renewal needs a quorum of all N nodes that still hold the value. A lease that is
+//! not renewed in time is lost: [`Lease::lost`] resolves, and [`LockRequest::run`] cancels the
+//! work.
 //!
 //! Every lease has a *fencing token* ([`Lease::fence`]), larger than all earlier tokens of
 //! the resource. Only the token stops a holder that was paused for longer than its lease: the
 //! protected data stores the largest token it has seen, and rejects smaller ones.
 //!
-//! A restarted node may have forgotten a valid lease. It does not vote until the longest lease is over: see
-//! [`RestartGuard`]. So fresh nodes grant no lock for about 11 s by default: `lock` waits, and `try_lock` returns an
-//! error.
+//! A restarted node may have forgotten a valid lease. It does not vote until the longest lease is
+//! over: see [`RestartGuard`]. So fresh nodes grant no lock for about 11 s by default: `lock`
+//! waits, and `try_lock` returns an error.
 //!
 //! [`safety`] states the guarantees, their assumptions, and what is not guaranteed.
 //!
@@ -42,14 +44,16 @@
 //!
 //! The [`guide`] shows how to use locks in a program, and [`operating`] how to run their servers.
 //!
-//! [`Redlock::builder`] configures, [`Redlock::lock`] and [`Redlock::try_lock`] acquire. Locks are compatible with
-//! Redlock clients in other languages: their locks block ours, and ours theirs. See [`Builder::key_prefix`]. Programs
-//! without async use [`LockRequest::blocking`]. [`Redlock::lock_any`] admits several clients at a time.
-//! [`Redlock::watch`] follows a leader, and [`Redlock::list`] shows the locks that are held.
+//! [`Redlock::builder`] configures, [`Redlock::lock`] and [`Redlock::try_lock`] acquire. Locks are
+//! compatible with Redlock clients in other languages: their locks block ours, and ours theirs. See
+//! [`Builder::key_prefix`]. Programs without async use [`LockRequest::blocking`].
+//! [`Redlock::lock_any`] admits several clients at a time. [`Redlock::watch`] follows a leader, and
+//! [`Redlock::list`] shows the locks that are held.
 //!
-//! Crate features: `redis` (default) for real servers, `cluster` and `sentinel` for their URLs, `tls` for `rediss://`
-//! URLs, `tls-no-provider` for the same with your own crypto provider, `sim` for in-process nodes,
-//! `metrics` for counters and histograms (names in the module `metrics`), `cli` for the `redlock` command.
+//! Crate features: `redis` (default) for real servers, `cluster` and `sentinel` for their URLs,
+//! `tls` for `rediss://` URLs, `tls-no-provider` for the same with your own crypto provider, `sim`
+//! for in-process nodes, `metrics` for counters and histograms (names in the module `metrics`),
+//! `cli` for the `redlock` command.
 
 // Allow dead code unless both features are on, because real and simulated nodes each use parts that
 // the other kind does not need.
@@ -84,18 +88,15 @@ mod shared;
 /// [command]: crate::command
 /// [operating]: crate::operating
 /// [reference]: crate::reference
-///
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 pub mod safety {}
 
 /// How to use locks in a program.
-///
 // Define the links before the page is included. The first definition of a link wins, so these
 // replace the page's links to Markdown files.
 /// [command]: crate::command
 /// [operating]: crate::operating
 /// [reference]: crate::reference
-///
 #[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]
 pub mod guide {}
 
@@ -104,7 +105,6 @@ pub mod guide {}
 /// [guide]: crate::guide
 /// [reference]: crate::reference
 /// [safety]: crate::safety
-///
 #[cfg_attr(doc, doc = include_str!("../docs/operating.md"))]
 pub mod operating {}
 
@@ -113,7 +113,6 @@ pub mod operating {}
 /// [operating]: crate::operating
 /// [reference]: crate::reference
 /// [safety]: crate::safety
-///
 #[cfg_attr(doc, doc = include_str!("../docs/command.md"))]
 pub mod command {}
 
@@ -121,7 +120,6 @@ pub mod command {}
 ///
 /// [command]: crate::command
 /// [operating]: crate::operating#the-restart-guard
-///
 #[cfg_attr(doc, doc = include_str!("../docs/reference.md"))]
 pub mod reference {}
 

@@ -34,10 +34,11 @@ use crate::protocol::limits::Access;
 use crate::protocol::resource::{Resource, shorten};
 use crate::shared::Shared;
 
-/// A request for a lock. Set its options, then await it for the guard, or [`run`](Self::run) work under the lock.
-/// A program without async calls [`blocking`](Self::blocking).
+/// A request for a lock. Set its options, then await it for the guard, or [`run`](Self::run) work
+/// under the lock. A program without async calls [`blocking`](Self::blocking).
 ///
-/// The request is a future that owns a handle of the manager, so it can be spawned or joined as it is:
+/// The request is a future that owns a handle of the manager, so it can be spawned or joined as it
+/// is:
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -51,8 +52,8 @@ use crate::shared::Shared;
 ///
 /// # Cancel safety
 ///
-/// Dropping the future releases what it has acquired. If a node cannot be reached, its key expires with the ttl at the
-/// latest.
+/// Dropping the future releases what it has acquired. If a node cannot be reached, its key expires
+/// with the ttl at the latest.
 ///
 /// # Panics
 ///
@@ -97,8 +98,9 @@ impl LockRequest {
         self
     }
 
-    /// Sets how long to wait for the lock; `None` waits forever. A round in progress is finished, which takes the node
-    /// timeout at most. Default: the builder's. With this, a [`try_lock`](crate::Redlock::try_lock) waits too.
+    /// Sets how long to wait for the lock; `None` waits forever. A round in progress is finished,
+    /// which takes the node timeout at most. Default: the builder's. With this, a
+    /// [`try_lock`](crate::Redlock::try_lock) waits too.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
         self.terms.patience = Patience::Wait(wait.into());
         self
@@ -110,9 +112,10 @@ impl LockRequest {
         self
     }
 
-    /// Limits how long the lock may be held, renewals included. Then the lease is lost, with [`MaxHold`](crate::LossReason::MaxHold).
-    /// Its keys stay until the guard is dropped or they expire, so after a stuck holder other clients get the lock up to
-    /// one ttl later. Default: the builder's.
+    /// Limits how long the lock may be held, renewals included. Then the lease is lost, with
+    /// [`MaxHold`](crate::LossReason::MaxHold). Its keys stay until the guard is dropped or they
+    /// expire, so after a stuck holder other clients get the lock up to one ttl later. Default: the
+    /// builder's.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.terms.options.max_hold = Some(max_hold);
         self
@@ -125,8 +128,9 @@ impl LockRequest {
     /// The limit is a week, and [`max_ttl`](crate::Builder::max_ttl) for a reader. The ttl becomes
     /// at least `time`, but never more than `max_ttl`. For a longer `time`, a quorum of nodes
     /// prolongs the key before the request succeeds, which costs one more round trip. The lease is
-    /// valid and renewed as usual. [`Guard::release`] gives the key to reachable nodes that lack it.
-    /// The resource is free early if a quorum lacks the key, for example after restarts without data.
+    /// valid and renewed as usual. [`Guard::release`] gives the key to reachable nodes that lack
+    /// it. The resource is free early if a quorum lacks the key, for example after restarts without
+    /// data.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -183,11 +187,12 @@ impl LockRequest {
         self
     }
 
-    /// Acquires the lock, runs `work` with the lease, and releases the lock. If the lease is lost, `work` is cancelled
-    /// at its next await.
+    /// Acquires the lock, runs `work` with the lease, and releases the lock. If the lease is lost,
+    /// `work` is cancelled at its next await.
     ///
-    /// `work` is an async closure: write `async |lease| { … }`, and not `|lease| async { … }`. The compiler rejects the
-    /// second form with "implementation of `AsyncFnOnce` is not general enough".
+    /// `work` is an async closure: write `async |lease| { … }`, and not `|lease| async { … }`. The
+    /// compiler rejects the second form with "implementation of `AsyncFnOnce` is not general
+    /// enough".
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -204,8 +209,8 @@ impl LockRequest {
     ///
     /// # Errors
     ///
-    /// [`RunError::Lock`] if the lock was not acquired. [`RunError::Lost`] if the lease was lost, even if the work
-    /// ended at the same moment.
+    /// [`RunError::Lock`] if the lock was not acquired. [`RunError::Lost`] if the lease was lost,
+    /// even if the work ended at the same moment.
     ///
     /// # Cancel safety
     ///
@@ -225,11 +230,12 @@ impl LockRequest {
         }
     }
 
-    /// Acquires the lock in a program without async. It blocks the thread for as long as `.await` would wait.
+    /// Acquires the lock in a program without async. It blocks the thread for as long as `.await`
+    /// would wait.
     ///
-    /// Dropping the guard outside a tokio runtime blocks too, until a quorum has confirmed the release, at most the node
-    /// timeout. So the lock is free when `main` returns, even if the manager is in a `static`.
-    /// [`Guard::blocking_release`] also says whether the lease was lost.
+    /// Dropping the guard outside a tokio runtime blocks too, until a quorum has confirmed the
+    /// release, at most the node timeout. So the lock is free when `main` returns, even if the
+    /// manager is in a `static`. [`Guard::blocking_release`] also says whether the lease was lost.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -101,15 +101,16 @@ impl Redlock {
         self.request(Wanted::All(resource.into()), Patience::Once)
     }
 
-    /// Requests a shared lock: many readers hold it together, or one writer holds it with [`lock`](Self::lock). It has the
-    /// same options.
+    /// Requests a shared lock: many readers hold it together, or one writer holds it with
+    /// [`lock`](Self::lock). It has the same options.
     ///
-    /// New readers wait behind a waiting writer, and the writer waits until the present readers are done. So a task that
-    /// has the shared lock and asks for the same name again may wait for itself.
+    /// New readers wait behind a waiting writer, and the writer waits until the present readers are
+    /// done. So a task that has the shared lock and asks for the same name again may wait for
+    /// itself.
     ///
-    /// The [token](crate::Lease::fence) is larger than that of every earlier writer, and other readers may have the same one. So
-    /// store nothing. Compare it with the token that is stored with the data: a larger one there means that this lease is
-    /// over.
+    /// The [token](crate::Lease::fence) is larger than that of every earlier writer, and other
+    /// readers may have the same one. So store nothing. Compare it with the token that is stored
+    /// with the data: a larger one there means that this lease is over.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -145,7 +146,8 @@ impl Redlock {
     /// most as long as the builder's [`wait`](crate::Builder::wait), by default about 16 seconds.
     /// The lease is renewed until the guard is dropped.
     ///
-    /// This is short for `lock(resource).blocking()`. [`LockRequest::blocking`] works for every request.
+    /// This is short for `lock(resource).blocking()`. [`LockRequest::blocking`] works for every
+    /// request.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -167,8 +169,9 @@ impl Redlock {
         self.lock(resource).blocking()
     }
 
-    /// Waits until a quorum of nodes votes, at most `timeout`. False if it does not: see [`node_status`](Self::node_status).
-    /// Fresh nodes vote after the [restart guard](crate::RestartGuard), about 11 s by default.
+    /// Waits until a quorum of nodes votes, at most `timeout`. False if it does not: see
+    /// [`node_status`](Self::node_status). Fresh nodes vote after the [restart
+    /// guard](crate::RestartGuard), about 11 s by default.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -194,11 +197,11 @@ impl Redlock {
         wait_until(timeout, is_ready).await
     }
 
-    /// Returns each node's name, and the reason if it does not vote on new locks now. The order is that of the
-    /// configuration. Sends no request.
+    /// Returns each node's name, and the reason if it does not vote on new locks now. The order is
+    /// that of the configuration. Sends no request.
     ///
-    /// Call [`ready`](Self::ready) first. Connections open with the first request, and a node shows no reason until an
-    /// attempt to connect has ended, even if its server is dead.
+    /// Call [`ready`](Self::ready) first. Connections open with the first request, and a node shows
+    /// no reason until an attempt to connect has ended, even if its server is dead.
     pub fn node_status(&self) -> Vec<(String, Option<Cause>)> {
         self.shared.nodes.ineligible().collect()
     }
@@ -206,13 +209,14 @@ impl Redlock {
     /// Returns the nodes that do not vote on new locks now, each with its cause and what to change.
     /// Sends no request.
     ///
-    /// Call [`ready`](Self::ready) first, as for [`node_status`](Self::node_status): the list is empty before the first
-    /// request.
+    /// Call [`ready`](Self::ready) first, as for [`node_status`](Self::node_status): the list is
+    /// empty before the first request.
     pub fn node_failures(&self) -> Vec<NodeFailure> {
         self.shared.nodes.rejections().flatten().collect()
     }
 
-    /// Returns the leases that this manager holds now, at most `most` of them, in any order. Sends no request.
+    /// Returns the leases that this manager holds now, at most `most` of them, in any order. Sends
+    /// no request.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -246,8 +250,9 @@ impl Redlock {
     /// these nodes are a quorum. Call this at the end of an async `main` if the manager is in a
     /// `static`, which is never dropped.
     ///
-    /// It releases no guard. If locks are still held, it logs a warning with their number, and the result is the same.
-    /// Their keys outlive the process by up to one ttl, so first end the tasks that have guards.
+    /// It releases no guard. If locks are still held, it logs a warning with their number, and the
+    /// result is the same. Their keys outlive the process by up to one ttl, so first end the tasks
+    /// that have guards.
     ///
     /// # Cancel safety
     ///
@@ -273,8 +278,8 @@ impl Redlock {
     }
 }
 
-/// Waits for `condition`, at most `timeout`. True if it was met. It polls, because a [`Node`](crate::Node)
-/// reports its status only when asked.
+/// Waits for `condition`, at most `timeout`. True if it was met. It polls, because a
+/// [`Node`](crate::Node) reports its status only when asked.
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
     let met = async {
         while !condition() {

@@ -43,8 +43,8 @@ pub use crate::protocol::resource::Claim;
 
 /// One independent lock server.
 ///
-/// `send` takes a callback and is not `async`, because a request must outlive the caller that lost interest in it:
-/// a dropped future takes back neither a request nor the release behind it.
+/// `send` takes a callback and is not `async`, because a request must outlive the caller that lost
+/// interest in it: a dropped future takes back neither a request nor the release behind it.
 ///
 /// The contract, checked by [`suite::conformance`]:
 ///
@@ -69,16 +69,16 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     /// Queues `request`. Its response goes to `responder`.
     fn send(&self, request: Request, responder: Responder);
 
-    /// Notifies `subscriber` of each release of one of `keys`, until the returned value is dropped. Notices are
-    /// optional: without them waiters poll.
+    /// Notifies `subscriber` of each release of one of `keys`, until the returned value is dropped.
+    /// Notices are optional: without them waiters poll.
     #[must_use = "the subscription ends when this value is dropped"]
     fn subscribe(&self, _keys: &Arc<[String]>, _subscriber: Subscriber) -> Box<dyn Send + Sync> {
         Box::new(())
     }
 
-    /// Returns the lock keys that begin with `prefix`, exist and have a token counter, in any order.
-    /// Fails if one step of the search takes longer than `patience`. This is optional: without it,
-    /// [`Redlock::list`](crate::Redlock::list) reports that the node cannot scan.
+    /// Returns the lock keys that begin with `prefix`, exist and have a token counter, in any
+    /// order. Fails if one step of the search takes longer than `patience`. This is optional:
+    /// without it, [`Redlock::list`](crate::Redlock::list) reports that the node cannot scan.
     fn held_keys(
         &self,
         _prefix: &str,
@@ -93,7 +93,8 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
         NodeStatus::default()
     }
 
-    /// Whether the node uses tokio's clock, which tests can pause. Its leases are measured with the same clock.
+    /// Whether the node uses tokio's clock, which tests can pause. Its leases are measured with the
+    /// same clock.
     fn is_simulated(&self) -> bool {
         false
     }
@@ -109,15 +110,16 @@ pub struct NodeStatus {
     pub detail: String,
     /// The state of the connection.
     pub connection: ConnectionState,
-    /// The last time that the handle connected, found its script missing, or loaded it. A round that began earlier
-    /// waits longer for this node.
+    /// The last time that the handle connected, found its script missing, or loaded it. A round
+    /// that began earlier waits longer for this node.
     pub handshake_at: Option<tokio::time::Instant>,
     /// How many releases the node has not responded to yet.
     pub undelivered: usize,
     /// How many of those the node has rejected. The handle sends them again until their keys
     /// expire.
     pub postponed: usize,
-    /// Whether the node publishes releases. Without a quorum of such nodes, waiting processes take turns by pausing.
+    /// Whether the node publishes releases. Without a quorum of such nodes, waiting processes take
+    /// turns by pausing.
     pub publishes: bool,
     /// Whether restarts of the node go unnoticed, so that the restart guard would protect nothing.
     pub hides_restarts: bool,

@@ -1,6 +1,7 @@
 //! The decisions of the protocol: no I/O, and time only as an argument.
 //!
-//! The model checker calls the functions that are public here, so it checks the code that runs in production.
+//! The model checker calls the functions that are public here, so it checks the code that runs in
+//! production.
 
 pub(crate) mod alternatives;
 pub(crate) mod fencing;

@@ -1,7 +1,9 @@
-//! Tasks of this process that wait for a lock: one queue for each resource, first come, first served.
+//! Tasks of this process that wait for a lock: one queue for each resource, first come, first
+//! served.
 //!
-//! Only the first task in a queue asks the nodes. If this process holds the lock itself, its lease is handed from task
-//! to task without asking them (see [`TokenRange`](crate::protocol::fencing::TokenRange)).
+//! Only the first task in a queue asks the nodes. If this process holds the lock itself, its lease
+//! is handed from task to task without asking them (see
+//! [`TokenRange`](crate::protocol::fencing::TokenRange)).
 
 mod backoff;
 mod fairness;
@@ -33,8 +35,8 @@ use crate::lease::Lease;
 use crate::protocol::resource::Claim;
 use crate::round::nodes::Nodes;
 
-/// The longest wait of an attempt for its permit. A future that has one may never be polled again, so an attempt then
-/// runs without.
+/// The longest wait of an attempt for its permit. A future that has one may never be polled again,
+/// so an attempt then runs without.
 pub(crate) const PERMIT_WAIT: Duration = Duration::from_secs(1);
 
 /// The lock keys of a resource.
@@ -46,7 +48,8 @@ pub(crate) struct WaitQueue {
     fairness: Fairness,
     pauses: Pauses,
     queues: Mutex<HashMap<Keys, Queue>>,
-    /// Whether `lock_any` was ever used. Its tasks wait for each release in flight, so every release is awaited from then on.
+    /// Whether `lock_any` was ever used. Its tasks wait for each release in flight, so every
+    /// release is awaited from then on.
     has_lock_any: AtomicBool,
 }
 
@@ -80,10 +83,11 @@ struct Waiting {
     releasing_since: Option<Moment>,
     /// How long this process held that claim.
     held_for: Duration,
-    /// Subscriptions to releases by other processes, while a task waits for one. Locks work without them, but waiters
-    /// then poll.
+    /// Subscriptions to releases by other processes, while a task waits for one. Locks work
+    /// without them, but waiters then poll.
     subscriptions: Vec<Box<dyn Send + Sync>>,
-    /// The latest notice of each node that sends any: the value of a released lock, or the start of the subscription.
+    /// The latest notice of each node that sends any: the value of a released lock, or the start
+    /// of the subscription.
     notices: BTreeMap<usize, Option<Vec<u8>>>,
     /// Why the last attempt failed.
     last_error: Option<LockError>,
@@ -114,8 +118,9 @@ impl WaitQueue {
         self.queues.lock().get(keys)?.holder.clone()
     }
 
-    /// Hands the released `lease` over to the first waiting task, with the next token, if it `was_valid`. If that is
-    /// not possible, the caller must release the lease on the nodes, and report that to [`released`](Self::released).
+    /// Hands the released `lease` over to the first waiting task, with the next token, if it
+    /// `was_valid`. If that is not possible, the caller must release the lease on the nodes, and
+    /// report that to [`released`](Self::released).
     pub(crate) fn hand_over(&self, lease: &Lease, was_valid: bool, now: Moment) -> Option<Release> {
         let keys = lease.claim().keys();
         let held_for = now.since(lease.claimed_at());
@@ -181,8 +186,9 @@ impl WaitQueue {
         wake(first);
     }
 
-    /// Handles a notice of node number `node`: the `value` of a lock on `keys` that was released. `None`: a release may
-    /// have been missed. The lock is free once a quorum of nodes has sent the same notice.
+    /// Handles a notice of node number `node`: the `value` of a lock on `keys` that was released.
+    /// `None`: a release may have been missed. The lock is free once a quorum of nodes has sent the
+    /// same notice.
     fn notified(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
         let now = self.nodes.clock.now();
         let first = self.with(keys, |queue| {
@@ -224,7 +230,8 @@ impl WaitQueue {
         wake(first);
     }
 
-    /// Returns when an attempt that begins `now` is over at the latest. Its task counts as polled until then.
+    /// Returns when an attempt that begins `now` is over at the latest. Its task counts as polled
+    /// until then.
     fn end_of_attempt(&self, now: Moment) -> Moment {
         let rounds = self.nodes.limits.node_timeout.saturating_mul(2);
         now.after(rounds.saturating_add(PERMIT_WAIT))
@@ -232,7 +239,8 @@ impl WaitQueue {
 
     /// Runs `change` on the queue for `keys`, and removes the queue if it is unused afterwards.
     ///
-    /// NOTE: `change` must not wake a waiter or call a node. Both can run code that locks the queues again.
+    /// NOTE: `change` must not wake a waiter or call a node. Both can run code that locks the
+    /// queues again.
     fn with<R>(&self, keys: &Keys, change: impl FnOnce(&mut Queue) -> R) -> R {
         let mut queues = self.queues.lock();
         let mut entry = match queues.entry(Arc::clone(keys)) {
@@ -261,7 +269,8 @@ impl Queue {
         self.holder.is_none() && self.head_start.is_none() && self.waiting.is_none()
     }
 
-    /// Gives the first waiting task the successor of `lease`. `None` if that task must ask the nodes.
+    /// Gives the first waiting task the successor of `lease`. `None` if that task must ask the
+    /// nodes.
     fn grant_next(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
         let first = self.waiting.as_ref()?.first(now)?;
         let waiter = Some(first)

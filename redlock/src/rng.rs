@@ -15,8 +15,8 @@ thread_local! {
 
 /// A source of randomness for owner values and pauses.
 pub(crate) enum Rng {
-    /// The operating system for owner values, so that a process and its fork draw different ones. The thread's
-    /// generator for pauses.
+    /// The operating system for owner values, so that a process and its fork draw different ones.
+    /// The thread's generator for pauses.
     System,
     /// One generator for the manager, seeded by a test.
     Seeded(Box<Mutex<StdRng>>),

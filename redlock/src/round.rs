@@ -37,8 +37,8 @@ pub(crate) enum Until {
 /// allocation.
 type Responses = SmallVec<[Option<Response>; 1]>;
 
-/// Called once, when a round is decided, even if no task waits. The argument is the number of other subscribers to a
-/// release.
+/// Called once, when a round is decided, even if no task waits. The argument is the number of other
+/// subscribers to a release.
 pub(crate) type OnDecided = Box<dyn FnOnce(usize) + Send>;
 
 /// Tells whether a request must still be sent to the node with the given number.
@@ -70,7 +70,8 @@ impl State {
         }
     }
 
-    /// Returns how many other processes subscribe to the released lock: the largest number of any node.
+    /// Returns how many other processes subscribe to the released lock: the largest number of any
+    /// node.
     fn listeners(&self) -> usize {
         let listeners = |response: &Option<Response>| match response {
             Some(Ok(Reply::Released { listeners })) => *listeners,
@@ -190,8 +191,9 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
-    /// Returns the nodes that failed. A silent node counts only if the round timed out, because a round that is lost
-    /// early does not wait for all nodes. Beside a key that never expires, it does wait.
+    /// Returns the nodes that failed. A silent node counts only if the round timed out, because a
+    /// round that is lost early does not wait for all nodes. Beside a key that never expires, it
+    /// does wait.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let data = NodeError::new(Cause::WrongType, "the key never expires, so it is no lease");

@@ -23,7 +23,8 @@ use crate::round::{OnDecided, Round};
 /// timeouts: 1,024 on two cores sometimes did.
 const ATTEMPTS: usize = 256;
 
-/// A quarantine may outlast its announced time by this much, because the node votes only after one more `INFO`.
+/// A quarantine may outlast its announced time by this much, because the node votes only after one
+/// more `INFO`.
 const QUARANTINE_SLACK: Duration = Duration::from_secs(2);
 
 /// What all handles, guards and requests of one manager share.
@@ -36,7 +37,8 @@ pub(crate) struct Shared {
     pub(crate) owner: String,
     /// How long `lock` waits by default; `None` waits forever.
     pub(crate) wait: Option<Duration>,
-    /// The largest tokens seen that were ahead of the time of day. Nodes agree on a proposal above them in one round trip.
+    /// The largest tokens seen that were ahead of the time of day. Nodes agree on a proposal above
+    /// them in one round trip.
     tokens: KeyCache<FencingToken>,
     attempts: Semaphore,
     /// The end of the quarantine that the log has named last.
@@ -66,8 +68,8 @@ impl Shared {
         }
     }
 
-    /// Waits for a permit for one attempt, at most `left` and at most a second. Returns `None` after that: the attempt
-    /// then runs without a permit.
+    /// Waits for a permit for one attempt, at most `left` and at most a second. Returns `None`
+    /// after that: the attempt then runs without a permit.
     pub(crate) async fn permit(&self, left: Option<Duration>) -> Option<SemaphorePermit<'_>> {
         if let Ok(permit) = self.attempts.try_acquire() {
             // Yield to tokio if this task's budget is used up. Otherwise a loop of attempts on
@@ -99,7 +101,8 @@ impl Shared {
         self.queue.holder(keys).is_some_and(is_its_value)
     }
 
-    /// Logs why locks wait, if some of the nodes that have failed wait out the restart guard. Each such time gets one line.
+    /// Logs why locks wait, if some of the nodes that have failed wait out the restart guard. Each
+    /// such time gets one line.
     pub(crate) fn log_quarantine(&self, failures: &[NodeFailure]) {
         let remaining = |failure: &NodeFailure| match failure.cause {
             Cause::Quarantined { remaining } => Some(remaining),
@@ -117,8 +120,9 @@ impl Shared {
         }
     }
 
-    /// Proposes the top of `range` tokens, all above `floor`. It follows the time of day in microseconds, so tokens
-    /// grow even if nodes lose their counters. It is above all tokens seen, so that nodes agree.
+    /// Proposes the top of `range` tokens, all above `floor`. It follows the time of day in
+    /// microseconds, so tokens grow even if nodes lose their counters. It is above all tokens seen,
+    /// so that nodes agree.
     pub(crate) fn proposal(&self, keys: &[String], floor: u64, range: u32) -> FencingToken {
         let range = u64::from(range);
         let first = self.nodes.clock.unix_micros().max(floor + 1).min(MAX_TOKEN);
@@ -130,8 +134,8 @@ impl Shared {
             .unwrap_or(first)
     }
 
-    /// Notes a granted `token`, unless the time of day has passed it. Then the next proposal is larger
-    /// anyway. If the clock is set back, the counters on the nodes still raise it.
+    /// Notes a granted `token`, unless the time of day has passed it. Then the next proposal is
+    /// larger anyway. If the clock is set back, the counters on the nodes still raise it.
     pub(crate) fn remember(&self, keys: &[String], token: FencingToken) {
         if token.get() < self.nodes.clock.unix_micros() {
             return;
@@ -140,8 +144,8 @@ impl Shared {
             .for_each(|key| self.tokens.update(key, |seen| seen.max(Some(token))));
     }
 
-    /// Sends the release of a lease's `claim` to every node. If `keep` is not zero, the keys expire after it.
-    /// It is retried for `max_ttl`, or longer if the keys may be `prolonged` beyond that.
+    /// Sends the release of a lease's `claim` to every node. If `keep` is not zero, the keys expire
+    /// after it. It is retried for `max_ttl`, or longer if the keys may be `prolonged` beyond that.
     /// Returns at once and needs no runtime.
     pub(crate) fn release(
         &self,

@@ -1,24 +1,30 @@
 //! Caches records in this process, and in a Redis that all instances share.
 //!
-//! The database is always right. A cached record has a version, and an older version never replaces a newer one:
+//! The database is always right. A cached record has a version, and an older version never replaces
+//! a newer one:
 //!
-//! - **In Redis** a record is the hash `product_stock:{variant_id}:{warehouse_id}` with the fields of the record, for 300
-//!   seconds. A script compares versions, writes the record and tells the other instances, in one step.
-//! - **In the process** the cache also keeps the largest version that this instance knows. An older record is neither
-//!   kept nor returned: once a response or a rejection has shown version 7, no read here returns version 6. While Redis
-//!   does not respond, no messages about changes arrive. Then the cache drops its records, and keeps new ones for
-//!   [`Settings::blind`].
+//! - **In Redis** a record is the hash `product_stock:{variant_id}:{warehouse_id}` with the fields
+//!   of the record, for 300 seconds. A script compares versions, writes the record and tells the
+//!   other instances, in one step.
+//! - **In the process** the cache also keeps the largest version that this instance knows. An older
+//!   record is neither kept nor returned: once a response or a rejection has shown version 7, no
+//!   read here returns version 6. While Redis does not respond, no messages about changes arrive.
+//!   Then the cache drops its records, and keeps new ones for [`Settings::blind`].
 //!
-//! Changes do not wait for Redis: a task writes committed records there. Reads wait for [`Settings::patience`] at most.
-//! If many callers miss the same record, one of them reads it from the database.
+//! Changes do not wait for Redis: a task writes committed records there. Reads wait for
+//! [`Settings::patience`] at most. If many callers miss the same record, one of them reads it from
+//! the database.
 //!
-//! An instance that cannot reach Redis writes its records when it is back. Until then, or if it dies before, other
-//! instances may read the old version for twice [`Settings::ttl`]: once in Redis, and once in their process.
+//! An instance that cannot reach Redis writes its records when it is back. Until then, or if it
+//! dies before, other instances may read the old version for twice [`Settings::ttl`]: once in
+//! Redis, and once in their process.
 //!
-//! **A restored database** has older versions than the cache. [`clear`] raises the generation, which the key
-//! `product_stock:generation` contains, and so does an instance that notices the loss. From then on records have the keys
-//! `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that no older record is found. Every read and write
-//! compares the generation. So the Redis must be a single server and no Redis Cluster.
+//! **A restored database** has older versions than the cache. [`clear`] raises the generation,
+//! which the key `product_stock:generation` contains, and so does an instance that notices the
+//! loss. From then on records have the keys
+//! `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that no older record is found.
+//! Every read and write compares the generation. So the Redis must be a single server and no Redis
+//! Cluster.
 
 mod cached;
 mod local;
@@ -42,17 +48,20 @@ use crate::redis_address::RedisAddress;
 pub struct Settings {
     /// The Redis that all instances share; none unless set.
     pub redis: Option<RedisAddress>,
-    /// The name of the database. The cache warns if this Redis has the records of another one; never unless set.
+    /// The name of the database. The cache warns if this Redis has the records of another one;
+    /// never unless set.
     pub database: Option<String>,
     /// How many records are kept in this process; 100,000 unless set.
     pub capacity: u64,
     /// How long a record is kept; 300 seconds unless set.
     pub ttl: Duration,
-    /// How long a record is kept in this process while Redis does not respond; half a second unless set.
+    /// How long a record is kept in this process while Redis does not respond; half a second
+    /// unless set.
     pub blind: Duration,
     /// How long a read waits for Redis; 50 milliseconds unless set.
     pub patience: Duration,
-    /// The pause between two health checks of Redis; 500 milliseconds unless set. A check times out after a second.
+    /// The pause between two health checks of Redis; 500 milliseconds unless set. A check times
+    /// out after a second.
     pub heartbeat: Duration,
 }
 

@@ -1,6 +1,7 @@
 //! The command `stock`.
 
-// Forbid `println!` and `eprintln!`, because they panic on a closed pipe. Commands print through the module `output`.
+// Forbid `println!` and `eprintln!`, because they panic on a closed pipe. Commands print through
+// the module `output`.
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod admin;
@@ -33,7 +34,8 @@ use crate::settings::{
 /// The default log filter. sqlx would warn of every wait for a busy row.
 const LOG: &str = "warn,sqlx=error,redlock=error";
 
-/// The default log filter of the demo, which itself reports the failures of lock nodes and instances.
+/// The default log filter of the demo, which itself reports the failures of lock nodes and
+/// instances.
 const DEMO_LOG: &str = "warn,sqlx=error,redlock=error,stock::engine=error,stock::forwarding=error";
 
 /// The default log filter of a service. It leaves out single requests.
@@ -100,7 +102,8 @@ enum Command {
     Logs(admin::Logs),
 }
 
-/// Shows each setting, its value and where it comes from: flag, variable or default. Secrets are masked.
+/// Shows each setting, its value and where it comes from: flag, variable or default. Secrets are
+/// masked.
 #[derive(Debug, Args)]
 struct Show {
     /// Print JSON.
@@ -179,7 +182,8 @@ fn configuration_file() -> Option<&'static str> {
     file.map(|_| "STOCK_CONFIG")
 }
 
-/// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs with a password.
+/// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs
+/// with a password.
 fn misused(error: &clap::Error) -> ! {
     if let Some(message) = line_ends::explain_rejected_value(&Cli::command(), error) {
         logging::report(&message);

@@ -1,12 +1,15 @@
-//! A second way to read and write in a transaction, which exists only because released versions have promised it.
+//! A second way to read and write in a transaction, which exists only because released versions
+//! have promised it.
 //!
-//! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::decide`], [`UnitOfWork::finish`] and
-//! [`Transaction::save`]. These are private, so their types can grow. The public methods here let another program build
-//! its own repository, and such programs must keep compiling. Each method converts its released types, and calls the
-//! engine's way. These types have no room for notes, customers or the totals of holds, so that data is left out.
+//! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::decide`],
+//! [`UnitOfWork::finish`] and [`Transaction::save`]. These are private, so their types can grow.
+//! The public methods here let another program build its own repository, and such programs must
+//! keep compiling. Each method converts its released types, and calls the engine's way. These types
+//! have no room for notes, customers or the totals of holds, so that data is left out.
 //!
-//! NOTE: new code must not call these methods. The only caller in this crate is the resident repository, when it moves
-//! the journal of the first release into the database. That journal has none of the newer data.
+//! NOTE: new code must not call these methods. The only caller in this crate is the resident
+//! repository, when it moves the journal of the first release into the database. That journal has
+//! none of the newer data.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -31,14 +34,14 @@ impl UnitOfWork {
         self.put_hold_row(hold.into());
     }
 
-    /// Sets the log entries of all requests that were applied earlier. The entries of one request are together, in the
-    /// order of their position. Must be called before any request is applied.
+    /// Sets the log entries of all requests that were applied earlier. The entries of one request
+    /// are together, in the order of their position. Must be called before any request is applied.
     pub fn put_known(&mut self, entries: Vec<LogEntry>) {
         self.put_logged(entries.into_iter().map(Entry::from).collect());
     }
 
-    /// The holds that these requests need, sorted and without duplicates. A request for a whole order needs all holds
-    /// of the order instead.
+    /// The holds that these requests need, sorted and without duplicates. A request for a whole
+    /// order needs all holds of the order instead.
     #[must_use]
     pub fn needed_holds<'a>(&self, requests: impl IntoIterator<Item = &'a Request>) -> Vec<Place> {
         let changes = requests
@@ -53,8 +56,8 @@ impl UnitOfWork {
         needed
     }
 
-    /// Applies a request completely or not at all. If it was applied before, it changes nothing and gets its first
-    /// response.
+    /// Applies a request completely or not at all. If it was applied before, it changes nothing and
+    /// gets its first response.
     ///
     /// # Errors
     ///
@@ -78,8 +81,8 @@ impl UnitOfWork {
 }
 
 impl Transaction {
-    /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are still locked then. The
-    /// transaction continues, and may have locked some of the rows.
+    /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are
+    /// still locked then. The transaction continues, and may have locked some of the rows.
     pub async fn lock_rows_soon(
         &mut self,
         keys: &[StockKey],
@@ -87,12 +90,14 @@ impl Transaction {
         self.lock_rows_within(keys, LockWait::Short).await
     }
 
-    /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have locked are left out.
+    /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have
+    /// locked are left out.
     pub async fn lock_free_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
         self.lock_rows_with(keys, LockWait::None).await
     }
 
-    /// Adds entries to the log. [`StoreError::DuplicateRequest`] if another transaction has applied one of the requests.
+    /// Adds entries to the log. [`StoreError::DuplicateRequest`] if another transaction has applied
+    /// one of the requests.
     pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         let changeset = Changeset {
             entries: entries.iter().cloned().map(Entry::from).collect(),
@@ -101,8 +106,8 @@ impl Transaction {
         self.save(&changeset).await
     }
 
-    /// Inserts the holds without an id, and updates the others. Their totals, such as shipped units, are unknown
-    /// afterwards.
+    /// Inserts the holds without an id, and updates the others. Their totals, such as shipped
+    /// units, are unknown afterwards.
     pub async fn write_holds(&mut self, holds: &[Hold]) -> Result<(), StoreError> {
         let changeset = Changeset {
             holds: holds.iter().cloned().map(HoldRow::from).collect(),
@@ -111,8 +116,8 @@ impl Transaction {
         self.save(&changeset).await
     }
 
-    /// [`write`](Self::write), [`append`](Self::append) and [`write_holds`](Self::write_holds), if possible in fewer round
-    /// trips.
+    /// [`write`](Self::write), [`append`](Self::append) and [`write_holds`](Self::write_holds), if
+    /// possible in fewer round trips.
     pub async fn put(&mut self, writes: &Writes) -> Result<(), StoreError> {
         let changeset = Changeset {
             rows: writes.rows.clone(),

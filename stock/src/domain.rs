@@ -1,7 +1,7 @@
 //! Stock records, their changes and the outcomes, as plain data and arithmetic: no I/O, no locks.
 //!
-//! Reading order: [`operation`], [`request`], [`order`] and [`note`] (input), [`levels`] and [`hold`] (rules),
-//! [`record`] and [`log`] (results), [`unit_of_work`] (many requests in memory).
+//! Reading order: [`operation`], [`request`], [`order`] and [`note`] (input), [`levels`] and
+//! [`hold`] (rules), [`record`] and [`log`] (results), [`unit_of_work`] (many requests in memory).
 
 pub mod code;
 pub(crate) mod customer;

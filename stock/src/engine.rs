@@ -8,7 +8,8 @@
 //! - `lost_commit`: the outcome of a COMMIT without a response
 //! - `waits`: what a request has waited for
 //!
-//! Three loops can retry a request. Each has its own cause, and the inner ones end before the outer one goes on:
+//! Three loops can retry a request. Each has its own cause, and the inner ones end before the outer
+//! one goes on:
 //!
 //! ```text
 //! repository/whole_order.rs   the order has holds in rows that the job has not named     8 attempts
@@ -49,7 +50,8 @@ const WAIT: Duration = Duration::from_secs(15);
 pub(crate) enum Transactions {
     /// Each job has its own transaction, and waits for its rows.
     OnePerJob,
-    /// Waiting jobs share a transaction. With a lock manager, a job for a single record usually takes its lease.
+    /// Waiting jobs share a transaction. With a lock manager, a job for a single record usually
+    /// takes its lease.
     Shared { locks: Option<(Redlock, Queuing)> },
 }
 
@@ -63,7 +65,8 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Creates an engine. For shared transactions it spawns the commit loop, which needs a Tokio runtime.
+    /// Creates an engine. For shared transactions it spawns the commit loop, which needs a Tokio
+    /// runtime.
     pub(crate) fn new(store: Arc<Store>, transactions: Transactions) -> Self {
         let label = match transactions {
             Transactions::OnePerJob => "row-lock",
@@ -81,7 +84,8 @@ impl Engine {
         }
     }
 
-    /// Sets how long a job may wait for a shared transaction. After that it is rejected, and never applied.
+    /// Sets how long a job may wait for a shared transaction. After that it is rejected, and never
+    /// applied.
     pub(crate) fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
@@ -100,7 +104,8 @@ impl Engine {
         }
     }
 
-    /// Runs a job in a transaction of its own. While one of its keys is taken, the job waits without locking its rows.
+    /// Runs a job in a transaction of its own. While one of its keys is taken, the job waits
+    /// without locking its rows.
     async fn run_alone(&self, job: &Job) -> Verdict {
         let leases = Leases::new();
         loop {
@@ -114,8 +119,8 @@ impl Engine {
         }
     }
 
-    /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another transaction keeps a row
-    /// locked, because clients need the connection.
+    /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another
+    /// transaction keeps a row locked, because clients need the connection.
     pub(crate) async fn run_together(&self, jobs: Vec<Job>) -> Vec<Verdict> {
         if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {
             return vec![Err(invalid.into()); jobs.len()];

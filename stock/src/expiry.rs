@@ -1,10 +1,11 @@
 //! Unlocks the units of expired holds.
 //!
-//! One instance at a time does so, under a named lock of the database, so this works without lock nodes. The lock only
-//! saves work.
+//! One instance at a time does so, under a named lock of the database, so this works without lock
+//! nodes. The lock only saves work.
 //!
-//! The holds of an order that have the same time, as those of one lock do, expire together in one request. It is rejected
-//! if one of them has changed since it was listed. So a hold cannot expire twice, and not after it was paid or prolonged.
+//! The holds of an order that have the same time, as those of one lock do, expire together in one
+//! request. It is rejected if one of them has changed since it was listed. So a hold cannot expire
+//! twice, and not after it was paid or prolonged.
 //!
 //! Clients come first: the holds of a record share a transaction, few such transactions run at a
 //! time, and a record that fails is left for the next pass.
@@ -68,7 +69,8 @@ impl HoldExpiry {
     ///
     /// Cancel-safe. Another instance then gets the lock.
     pub async fn run(&self) -> Infallible {
-        // Remember whether the last pass failed, so that a long database outage is logged only once.
+        // Remember whether the last pass failed, so that a long database outage is logged only
+        // once.
         let mut is_failing = false;
         loop {
             let (name, error) = match self.pass_under_lock().await {
@@ -96,7 +98,8 @@ impl HoldExpiry {
     ///
     /// # Errors
     ///
-    /// [`StoreError`] if the database cannot list the expired holds, or does not respond to the request for the lock.
+    /// [`StoreError`] if the database cannot list the expired holds, or does not respond to the
+    /// request for the lock.
     ///
     /// # Cancel safety
     ///
@@ -127,8 +130,8 @@ impl HoldExpiry {
                 self.unlock(holds, &mut pass).await;
                 return Ok(pass);
             }
-            // Carry the holds with the latest expiry time over to the next page. That page may have more holds of the
-            // same order, and they must expire together.
+            // Carry the holds with the latest expiry time over to the next page. That page may have
+            // more holds of the same order, and they must expire together.
             let last = holds.last().and_then(Hold::ends_at);
             let complete = holds.partition_point(|hold| hold.ends_at() < last);
             let rest = holds.split_off(complete);

@@ -1,5 +1,5 @@
-//! Bugs that tests can plant in this process, to check that they find them. Also named points at which tests can stop
-//! the process or make a server fail.
+//! Bugs that tests can plant in this process, to check that they find them. Also named points at
+//! which tests can stop the process or make a server fail.
 //!
 //! Without the feature `failpoints`, the compiler removes all of it.
 
@@ -20,8 +20,8 @@ pub(crate) fn reached(name: &str) {
     planted(name);
 }
 
-/// Plants the bugs that are named in `STOCK_BUGS`, separated by commas. For processes that a test cannot reach
-/// otherwise.
+/// Plants the bugs that are named in `STOCK_BUGS`, separated by commas. For processes that a test
+/// cannot reach otherwise.
 pub(crate) fn plant() {
     #[cfg(feature = "failpoints")]
     for bug in std::env::var("STOCK_BUGS")
@@ -29,7 +29,8 @@ pub(crate) fn plant() {
         .split(',')
         .filter(|bug| !bug.is_empty())
     {
-        // Ignore the result, because `fail::cfg` fails only for an invalid action, and "return" is valid.
+        // Ignore the result, because `fail::cfg` fails only for an invalid action, and "return" is
+        // valid.
         let _ = fail::cfg(bug, "return");
     }
 }
@@ -37,13 +38,15 @@ pub(crate) fn plant() {
 /// A planted bug: leaks memory, a task or a connection for each request.
 pub(crate) fn leak() {
     if planted("service-leaks-memory") {
-        // Fill the memory with ones, because the system does not count pages that were never written.
+        // Fill the memory with ones, because the system does not count pages that were never
+        // written.
         std::mem::forget(vec![1_u8; 64 << 10]);
     }
     if planted("service-leaks-tasks") {
         tokio::spawn(std::future::pending::<()>());
     }
-    // Leak only on every 16th request, so that the process does not run out of file descriptors at once.
+    // Leak only on every 16th request, so that the process does not run out of file descriptors at
+    // once.
     if planted("service-leaks-connections") && rand::random_ratio(1, 16) {
         std::mem::forget(std::io::pipe());
     }

@@ -1,6 +1,7 @@
 //! Stock in CSV files, for `stock import` and `stock export`.
 //!
-//! `read` turns a file into rows, and `import` applies the rows to the inventory. `export` writes a file.
+//! `read` turns a file into rows, and `import` applies the rows to the inventory. `export` writes a
+//! file.
 
 mod error;
 mod export;

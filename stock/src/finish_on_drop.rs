@@ -6,7 +6,8 @@ use std::task::{Context, Poll};
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
-/// Runs in the task of its caller. Only a future that is dropped before its end costs a task of its own.
+/// Runs in the task of its caller. Only a future that is dropped before its end costs a task of its
+/// own.
 pub(crate) struct FinishOnDrop<T: Send + 'static> {
     /// `None` after the end, and after a panic.
     work: Option<BoxFuture<'static, T>>,

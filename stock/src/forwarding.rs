@@ -1,4 +1,5 @@
-//! Sends the requests for busy records to the *writer*: the one instance that the lock nodes have elected.
+//! Sends the requests for busy records to the *writer*: the one instance that the lock nodes have
+//! elected.
 //!
 //! ```text
 //! buyer ─► instance B ─┐  many requests in one message
@@ -50,9 +51,9 @@ pub(crate) struct Forwarding {
 }
 
 impl Forwarding {
-    /// Attaches a sender to the instance's router, and starts registration and elections in the background. Returns
-    /// `None` if the repository is not `redlock`, if the instance shares no lock nodes with other instances, or if no
-    /// key pair can be generated.
+    /// Attaches a sender to the instance's router, and starts registration and elections in the
+    /// background. Returns `None` if the repository is not `redlock`, if the instance shares no
+    /// lock nodes with other instances, or if no key pair can be generated.
     pub(crate) fn start(instance: &Instance, advertised: Advertised) -> Option<Self> {
         let config = instance.config();
         let shares_lock_nodes = match config.locks {
@@ -92,7 +93,8 @@ impl Forwarding {
         })
     }
 
-    /// Stops being the writer, because the instance shuts down. It still forwards to the next writer.
+    /// Stops being the writer, because the instance shuts down. It still forwards to the next
+    /// writer.
     pub(crate) fn leave(&self) {
         self.member.leave();
         self.election.resign();

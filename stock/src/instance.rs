@@ -1,5 +1,5 @@
-//! A running instance: database, locks, repository, cache, and background tasks. Shutdown ends them in an order that
-//! loses nothing.
+//! A running instance: database, locks, repository, cache, and background tasks. Shutdown ends them
+//! in an order that loses nothing.
 //!
 //! A change passes through this stack, which [`Instance::open`] builds:
 //!
@@ -58,9 +58,9 @@ impl Instance {
     ///
     /// # Errors
     ///
-    /// [`SettingsError`](crate::settings::SettingsError) for settings that contradict each other, and for other lock
-    /// nodes than those of the other instances. Otherwise the error names the server that does not respond, and the
-    /// cause. All parts are closed again.
+    /// [`SettingsError`](crate::settings::SettingsError) for settings that contradict each other,
+    /// and for other lock nodes than those of the other instances. Otherwise the error names the
+    /// server that does not respond, and the cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
         Self::open_with(&Config::of(settings, mode)?).await
     }
@@ -88,9 +88,9 @@ impl Instance {
     }
 
     async fn over(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
-        // The store has no identity while two database hosts accept writes, because it then uses neither. A
-        // long-running service can wait until only one does, so it postpones the startup checks in `prepare`. A one-off
-        // command runs them now, and fails at once.
+        // The store has no identity while two database hosts accept writes, because it then uses
+        // neither. A long-running service can wait until only one does, so it postpones the startup
+        // checks in `prepare`. A one-off command runs them now, and fails at once.
         let is_postponed = config.has_background_jobs && store.identity().is_none();
         if !is_postponed {
             prepare(config, &store).await?;
@@ -103,8 +103,8 @@ impl Instance {
             ..cache::Settings::default()
         };
         let router = Arc::new(Router::new(uncached.repository()));
-        // The `Resident` repository serves its records from Redis already. Use it directly, without the cache and
-        // without the router that forwards requests to other instances.
+        // The `Resident` repository serves its records from Redis already. Use it directly, without
+        // the cache and without the router that forwards requests to other instances.
         let cache = (config.repository != RepositoryKind::Resident)
             .then(|| Cached::new(router.clone(), &cache_settings));
         let repository = cache
@@ -185,9 +185,10 @@ impl Instance {
         &self.router
     }
 
-    /// Shuts the instance down: finishes requests and responds to them, writes orders of resident records to the database,
-    /// releases leases, and closes connections. Each step may take until `within` is over. Returns false if a step took
-    /// longer. Acknowledged changes are safe in any case.
+    /// Shuts the instance down: finishes requests and responds to them, writes orders of resident
+    /// records to the database, releases leases, and closes connections. Each step may take until
+    /// `within` is over. Returns false if a step took longer. Acknowledged changes are safe in any
+    /// case.
     ///
     /// # Cancel safety
     ///
@@ -209,8 +210,8 @@ impl Instance {
         };
         step("repository", self.uncached.close(left()).await);
         if let Some(cache) = &self.cache {
-            // Wait at most a second for the cache, so that an unreachable Redis does not delay the shutdown. The
-            // outdated records in Redis expire by themselves.
+            // Wait at most a second for the cache, so that an unreachable Redis does not delay the
+            // shutdown. The outdated records in Redis expire by themselves.
             let patience = left().min(Duration::from_secs(1));
             if !cache.flush(patience).await {
                 tracing::info!("some records were not written to the cache in Redis");

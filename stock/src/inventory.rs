@@ -1,7 +1,8 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
-//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `rename`, `order`, `goods` and
-//! `requests` (changing records), `reads`, `levels`, `lists`, `changes` (the feed), `error`.
+//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`,
+//! `rename`, `order`, `goods` and `requests` (changing records), `reads`, `levels`, `lists`,
+//! `changes` (the feed), `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -56,8 +57,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The stock of a shop: creates, reads and changes records. Needs a Tokio runtime.
 ///
-/// Clones are cheap, and share connections and caches. Any number of processes may use one database, also beside
-/// `stock serve`. Expired holds are unlocked in the background, until the last clone is dropped or closed.
+/// Clones are cheap, and share connections and caches. Any number of processes may use one
+/// database, also beside `stock serve`. Expired holds are unlocked in the background, until the
+/// last clone is dropped or closed.
 #[derive(Debug, Clone)]
 pub struct Inventory {
     instance: Arc<Instance>,
@@ -93,8 +95,9 @@ impl Inventory {
         Ok(self.repository().read(key).await?)
     }
 
-    /// Finishes requests in flight, releases leases and closes the connections, for all clones. Returns false if that
-    /// took longer than 20 seconds. Acknowledged changes are safe in any case.
+    /// Finishes requests in flight, releases leases and closes the connections, for all clones.
+    /// Returns false if that took longer than 20 seconds. Acknowledged changes are safe in any
+    /// case.
     pub async fn close(&self) -> bool {
         self.instance.close(CLOSE_TIMEOUT).await
     }

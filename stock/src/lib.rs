@@ -1,4 +1,5 @@
-//! The stock of a shop, as a library and as a service, on SQLite, MariaDB or MySQL. It never oversells.
+//! The stock of a shop, as a library and as a service, on SQLite, MariaDB or MySQL. It never
+//! oversells.
 //!
 //! ```
 //! use std::time::Duration;
@@ -25,9 +26,9 @@
 //! # }
 //! ```
 //!
-//! A stock record has the units of a variant in a warehouse: available, locked for an order, or reserved for a paid
-//! one. Operations move units between these [`domain::levels`]. Each request is all or nothing, and each change has a log entry
-//! in the same transaction.
+//! A stock record has the units of a variant in a warehouse: available, locked for an order, or
+//! reserved for a paid one. Operations move units between these [`domain::levels`]. Each request is
+//! all or nothing, and each change has a log entry in the same transaction.
 //!
 //! [`Inventory`] is the only entry that most programs need:
 //!
@@ -42,14 +43,14 @@
 //! | list records, changes and holds | [`Inventory::list`], [`Inventory::log`], [`Inventory::open_holds`] | [`Page`](store::Page) |
 //! | tell a sold-out article from an outage | [`Error::code`] | [`Code`](domain::code::Code) |
 //!
-//! The database keeps the stock correct: every transaction locks the row, and updates it only if its version is unchanged.
-//! So a failed lock node costs a retry, and never a unit.
+//! The database keeps the stock correct: every transaction locks the row, and updates it only if
+//! its version is unchanged. So a failed lock node costs a retry, and never a unit.
 //!
-//! [`inventory`] has the calls, and [`domain`] their plain data. The other modules are the parts that `Inventory` is built
-//! from, for programs that assemble their own.
+//! [`inventory`] has the calls, and [`domain`] their plain data. The other modules are the parts
+//! that `Inventory` is built from, for programs that assemble their own.
 //!
-//! The default feature `service` has the HTTP service and the program `stock`. A program that needs only [`Inventory`]
-//! builds faster with `default-features = false`.
+//! The default feature `service` has the HTTP service and the program `stock`. A program that needs
+//! only [`Inventory`] builds faster with `default-features = false`.
 
 #![cfg_attr(
     not(feature = "service"),
@@ -61,8 +62,8 @@
 )]
 
 pub mod cache;
-// The code of the `stock` binary lives in this library. In a separate crate, it would compile most of the library's
-// code again, and take a minute to build.
+// The code of the `stock` binary lives in this library. In a separate crate, it would compile most
+// of the library's code again, and take a minute to build.
 #[cfg(feature = "service")]
 #[doc(hidden)]
 pub mod cli;
@@ -93,7 +94,8 @@ pub mod store;
 mod timing;
 
 pub use self::inventory::{Error, ErrorKind, Inventory, Line, NewRecord, RecordName, Selection};
-// Short paths for these modules, such as `stock::levels`. The documentation shows each module only once.
+// Short paths for these modules, such as `stock::levels`. The documentation shows each module only
+// once.
 #[doc(hidden)]
 pub use self::{domain::*, repository::error};
 

@@ -1,7 +1,8 @@
 //! The metrics of the service. Prometheus reads them at `/metrics`. The page docs/monitoring.md of
 //! this package lists them.
 //!
-//! A program that uses the library installs a recorder ([`install`], or its own) before it creates repositories and caches.
+//! A program that uses the library installs a recorder ([`install`], or its own) before it creates
+//! repositories and caches.
 
 mod descriptions;
 mod figures;
@@ -26,7 +27,8 @@ const COUNTS: [f64; 11] = [
 
 static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
-/// Installs the recorder. The process can have only one: if there is one already, this does nothing.
+/// Installs the recorder. The process can have only one: if there is one already, this does
+/// nothing.
 pub fn install() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new();
@@ -71,8 +73,8 @@ pub(crate) async fn run_upkeep() {
 /// Reports the version of a service, and that it is no writer yet.
 pub(crate) fn report_start() {
     gauge!("stock_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
-    // Register the gauge by adding 0 instead of setting it to 0. In the demo, several instances run in one process and
-    // share this gauge, and another instance may already have raised it.
+    // Register the gauge by adding 0 instead of setting it to 0. In the demo, several instances run
+    // in one process and share this gauge, and another instance may already have raised it.
     gauge!("stock_is_writer").increment(0.0);
 }
 

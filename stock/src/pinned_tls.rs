@@ -1,4 +1,5 @@
-//! TLS to an instance whose certificate is known. The connection uses an address, which no certificate names.
+//! TLS to an instance whose certificate is known. The connection uses an address, which no
+//! certificate names.
 
 use std::sync::Arc;
 

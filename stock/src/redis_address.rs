@@ -4,8 +4,8 @@ use std::fmt;
 
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, RedisConnectionInfo, RedisResult};
 
-/// A Redis that instances share, for the cache and for resident records. Neither `Debug` nor `Display` shows the
-/// password.
+/// A Redis that instances share, for the cache and for resident records. Neither `Debug` nor
+/// `Display` shows the password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RedisAddress {
     /// A host name or an IP address.
@@ -20,7 +20,8 @@ pub struct RedisAddress {
     pub tls: bool,
 }
 
-/// Whether a text is only a name or an address. People write whole URLs there, whose passwords messages would show.
+/// Whether a text is only a name or an address. People write whole URLs there, whose passwords
+/// messages would show.
 pub(crate) fn is_bare_host(host: &str) -> bool {
     !host.contains(['/', '@', ' ']) && host.matches(':').count() != 1
 }

@@ -1,8 +1,9 @@
 //! The trait for creating, reading and changing stock records.
 //!
-//! The implementations differ in how they order concurrent changes of a record. They can all share one database,
-//! because they all write alike: they change rows in memory ([`UnitOfWork`](crate::domain::unit_of_work::UnitOfWork)),
-//! and write them together with the log entries in one transaction, if the versions are still the same.
+//! The implementations differ in how they order concurrent changes of a record. They can all share
+//! one database, because they all write alike: they change rows in memory
+//! ([`UnitOfWork`](crate::domain::unit_of_work::UnitOfWork)), and write them together with the log
+//! entries in one transaction, if the versions are still the same.
 
 pub mod redlocked;
 pub mod resident;
@@ -39,20 +40,21 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// The database.
     fn store(&self) -> &Arc<Store>;
 
-    /// Applies a request completely or not at all, and returns when it is durable. If the request is retried with
-    /// the same id, it changes nothing and gets the same response.
+    /// Applies a request completely or not at all, and returns when it is durable. If the request
+    /// is retried with the same id, it changes nothing and gets the same response.
     ///
-    /// [`Resident`] acknowledges a `lock` as soon as Redis has accepted it, before the database has it.
+    /// [`Resident`] acknowledges a `lock` as soon as Redis has accepted it, before the database has
+    /// it.
     ///
     /// # Cancel safety
     ///
-    /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown. Retry the request
-    /// with the same id to learn it.
+    /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown.
+    /// Retry the request with the same id to learn it.
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>>;
 
-    /// Applies a request for a whole order, like [`apply`](Self::apply). The response to a lock has a record for each
-    /// line. With other lines, it has one for each log entry. Without lines, it has one for each hold that was moved,
-    /// sorted by key.
+    /// Applies a request for a whole order, like [`apply`](Self::apply). The response to a lock has
+    /// a record for each line. With other lines, it has one for each log entry. Without lines, it
+    /// has one for each hold that was moved, sorted by key.
     ///
     /// # Cancel safety
     ///
@@ -61,15 +63,15 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         Box::pin(public_view(run_order(self, order)))
     }
 
-    /// Like `apply`, but a failure has more details, such as the rejected line. The repositories of this crate implement
-    /// `run`, and their `apply` converts its result.
+    /// Like `apply`, but a failure has more details, such as the rejected line. The repositories of
+    /// this crate implement `run`, and their `apply` converts its result.
     #[doc(hidden)]
     fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
         Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?.into()) })
     }
 
-    /// Runs background jobs that share a record, in one transaction where the repository can. Returns their verdicts in the
-    /// same order.
+    /// Runs background jobs that share a record, in one transaction where the repository can.
+    /// Returns their verdicts in the same order.
     #[doc(hidden)]
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
         let verdicts = stream::iter(jobs).map(|job| self.run(job));
@@ -111,7 +113,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         })
     }
 
-    /// The record after the last commit, and the cache level that had it. Without a cache, the level is the database.
+    /// The record after the last commit, and the cache level that had it. Without a cache, the
+    /// level is the database.
     fn read(&self, key: StockKey) -> BoxFuture<'_, Result<Read, RepositoryError>> {
         Box::pin(async move {
             Ok(Read {
@@ -121,8 +124,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         })
     }
 
-    /// Waits until the [store](Self::store) has all acknowledged changes of these records, or of all records if none are
-    /// given. Only the resident repository responds earlier than that.
+    /// Waits until the [store](Self::store) has all acknowledged changes of these records, or of
+    /// all records if none are given. Only the resident repository responds earlier than that.
     fn write_back<'a>(
         &'a self,
         _keys: &'a [StockKey],

@@ -1,7 +1,8 @@
 //! The HTTP service.
 //!
-//! Reading order: `server` (connections, layers, tokens), `api` and `internal` (handlers), `app` (their shared state), `problem`
-//! (errors), `memory` (bodies), `readiness`, `control_room`, `pages`.
+//! Reading order: `server` (connections, layers, tokens), `api` and `internal` (handlers), `app`
+//! (their shared state), `problem` (errors), `memory` (bodies), `readiness`, `control_room`,
+//! `pages`.
 
 mod api;
 mod app;
@@ -61,13 +62,13 @@ impl fmt::Debug for BoundListener {
 }
 
 impl BoundListener {
-    /// Binds the address first, so that an occupied port is noticed before anything else is opened. Raises the limit
-    /// of open files of this process, if it is too low for `STOCK_CLIENTS`.
+    /// Binds the address first, so that an occupied port is noticed before anything else is opened.
+    /// Raises the limit of open files of this process, if it is too low for `STOCK_CLIENTS`.
     ///
     /// # Errors
     ///
-    /// [`SettingsError`](crate::settings::SettingsError) if other machines could connect and there is no token. Also
-    /// for an address or certificates that cannot be used.
+    /// [`SettingsError`](crate::settings::SettingsError) if other machines could connect and there
+    /// is no token. Also for an address or certificates that cannot be used.
     pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
         Self::with_tokens(settings, &Tokens::default()).await
     }
@@ -217,21 +218,22 @@ impl Service {
         self.address
     }
 
-    /// Responds to `/readyz` with 503 from now on, and returns after `STOCK_DRAIN`. The service handles all requests until
-    /// then, so that load balancers have time to notice.
+    /// Responds to `/readyz` with 503 from now on, and returns after `STOCK_DRAIN`. The service
+    /// handles all requests until then, so that load balancers have time to notice.
     pub async fn drain(&self) {
         self.app.leave();
         tokio::time::sleep(self.app.settings.base.drain).await;
     }
 
-    /// Accepts no more connections, and finishes requests in flight, for `STOCK_SHUTDOWN_TIMEOUT` at most. True if no
-    /// client was cut off. The instance stays open.
+    /// Accepts no more connections, and finishes requests in flight, for `STOCK_SHUTDOWN_TIMEOUT`
+    /// at most. True if no client was cut off. The instance stays open.
     pub async fn close(self) -> bool {
         self.app.leave();
         self.app.closing.cancel();
         let until = Instant::now() + self.app.settings.base.shutdown_timeout;
         let responded = self.serving.await.unwrap_or(false);
-        // Wait for the running changes too, because they continue after their clients have disconnected.
+        // Wait for the running changes too, because they continue after their clients have
+        // disconnected.
         let left = until
             .saturating_duration_since(Instant::now())
             .max(LAST_MOMENT);
@@ -274,5 +276,6 @@ fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
         .with_state(app)
 }
 
-/// The least time for unfinished changes after the time for connections is over, and for rejections after a failed start.
+/// The least time for unfinished changes after the time for connections is over, and for rejections
+/// after a failed start.
 const LAST_MOMENT: Duration = Duration::from_secs(1);

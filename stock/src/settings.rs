@@ -1,7 +1,7 @@
 //! All settings. Each is a flag and an environment variable.
 //!
-//! Values that may contain a password are plain text for clap, because clap quotes invalid values in its errors.
-//! [`Settings::check`] checks them after parsing, and masks them in its own errors.
+//! Values that may contain a password are plain text for clap, because clap quotes invalid values
+//! in its errors. [`Settings::check`] checks them after parsing, and masks them in its own errors.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -56,30 +56,33 @@ pub const SHORTEST_TOKEN: usize = 16;
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
 pub struct Settings {
-    /// URL of the database: mysql://, mariadb:// or sqlite:. For TLS add ssl-mode, ssl-ca, ssl-cert and ssl-key
-    /// [default: sqlite:stock.db]
+    /// URL of the database: mysql://, mariadb:// or sqlite:. For TLS add ssl-mode, ssl-ca,
+    /// ssl-cert and ssl-key [default: sqlite:stock.db]
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     pub database_url: Option<Secret>,
     /// Password of the database, not percent-encoded. Replaces the one in DATABASE_URL
     #[arg(long, env = "DATABASE_PASSWORD", hide_env_values = true)]
     pub database_password: Option<Secret>,
-    /// Maximum number of connections to a database server, 2 to 1000. Half of them are for changes. Has no effect on SQLite
+    /// Maximum number of connections to a database server, 2 to 1000. Half of them are for
+    /// changes. Has no effect on SQLite
     #[arg(long, env = "STOCK_DATABASE_CONNECTIONS", default_value = "32", value_parser = number(2..=1_000_u32))]
     pub database_connections: u32,
-    /// Whether `stock serve` and `stock import --apply` migrate the database: on, or off for users without DDL rights (see `stock migrate`)
+    /// Whether `stock serve` and `stock import --apply` migrate the database: on, or off for users
+    /// without DDL rights (see `stock migrate`)
     #[arg(long, env = "STOCK_MIGRATE", default_value = "on", value_parser = switch, action = ArgAction::Set)]
     pub migrate: bool,
     /// Do not create or update the tables, like STOCK_MIGRATE=off
     #[arg(long, conflicts_with = "migrate")]
     pub no_migrate: bool,
-    /// URLs of the lock nodes, separated by commas: redis://, redis+sentinel://, redis+cluster:// or unix://. Write
-    /// rediss for TLS [default: none; with SQLite, in-process nodes]
+    /// URLs of the lock nodes, separated by commas: redis://, redis+sentinel://, redis+cluster://
+    /// or unix://. Write rediss for TLS [default: none; with SQLite, in-process nodes]
     #[arg(long, env = "REDLOCK_NODES", hide_env_values = true)]
     pub redlock_nodes: Option<Secret>,
     /// How long a restarted lock node does not vote: max-ttl, off, or 1 to 86400 seconds
     #[arg(long, env = "REDLOCK_RESTART_GUARD", default_value = "max-ttl", value_parser = restart_guard)]
     pub redlock_restart_guard: RestartGuard,
-    /// Host name of the Redis that all instances share, for the cache and for resident records [default: none]
+    /// Host name of the Redis that all instances share, for the cache and for resident records
+    /// [default: none]
     // Treat the host as a secret, because users sometimes put a password into it.
     #[arg(long, env = "REDIS_HOST", hide_env_values = true)]
     pub redis_host: Option<Secret>,
@@ -95,32 +98,35 @@ pub struct Settings {
     /// Whether to connect to this Redis with TLS (on, off). For a private CA, set SSL_CERT_FILE
     #[arg(long, env = "REDIS_TLS", default_value = "off", value_parser = switch, action = ArgAction::Set)]
     pub redis_tls: bool,
-    /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders before the database has them. They
-    /// are lost if this Redis loses data
+    /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders
+    /// before the database has them. They are lost if this Redis loses data
     #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = word::<RepositoryKind>)]
     pub repository: RepositoryKind,
-    /// With resident: how many seconds the database may lag behind Redis, 0 to 600. Faster during a short rush, but these
-    /// orders are lost if Redis loses data
+    /// With resident: how many seconds the database may lag behind Redis, 0 to 600. Faster during
+    /// a short rush, but these orders are lost if Redis loses data
     #[arg(long, env = "STOCK_RESIDENT_LAG", default_value = "0", value_parser = seconds(0..=600))]
     pub resident_lag: Duration,
     /// Maximum number of records in the cache of this instance, 0 to 100000000
     #[arg(long, env = "STOCK_CACHE_CAPACITY", default_value = "100000", value_parser = number(0..=100_000_000_u64))]
     pub cache_capacity: u64,
-    /// Records that `stock serve` loads into the caches at its start: VARIANT/WAREHOUSE, separated by commas. Needs REDIS_HOST
+    /// Records that `stock serve` loads into the caches at its start: VARIANT/WAREHOUSE, separated
+    /// by commas. Needs REDIS_HOST
     #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = record)]
     pub cache_warm: Vec<StockKey>,
-    /// Age at which log entries and closed holds are deleted, at least 1h, for example 90d [default: never]. A request that is
-    /// retried after that is applied again
+    /// Age at which log entries and closed holds are deleted, at least 1h, for example 90d
+    /// [default: never]. A request that is retried after that is applied again
     #[arg(long, env = "STOCK_RETENTION", value_parser = age)]
     pub retention: Option<Duration>,
-    /// Address and port to listen on. Port 0 is any free port. Addresses other than loopback need a token
+    /// Address and port to listen on. Port 0 is any free port. Addresses other than loopback need
+    /// a token
     #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = address)]
     pub bind: SocketAddr,
-    /// Token that may do everything. Clients send it as `Authorization: Bearer …`. Visible ASCII characters, at least 16 if
-    /// other machines can connect [default: none]
+    /// Token that may do everything. Clients send it as `Authorization: Bearer …`. Visible ASCII
+    /// characters, at least 16 if other machines can connect [default: none]
     #[arg(long, env = "STOCK_API_TOKEN", hide_env_values = true)]
     pub api_token: Option<Secret>,
-    /// Allowed host names, separated by commas [default: any if a token is set, else localhost and IP addresses]
+    /// Allowed host names, separated by commas [default: any if a token is set, else localhost and
+    /// IP addresses]
     #[arg(long, env = "STOCK_HOSTS", value_delimiter = ',', value_parser = host)]
     pub hosts: Vec<String>,
     /// Origins of other websites that may use the service from a browser, separated by commas
@@ -138,17 +144,21 @@ pub struct Settings {
     /// Time limit for reading a request, and for responding to it, 1 to 600 seconds
     #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
     pub request_timeout: Duration,
-    /// Maximum number of reads in flight, and of changes, 1 to 1000000. Others are rejected with 503
+    /// Maximum number of reads in flight, and of changes, 1 to 1000000. Others are rejected with
+    /// 503
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
-    /// Maximum number of client connections, 1 to 1000000. Each further request in flight on an HTTP/2 connection counts
-    /// as one. Fewer are admitted if the hard limit of open files is too low
+    /// Maximum number of client connections, 1 to 1000000. Each further request in flight on an
+    /// HTTP/2 connection counts as one. Fewer are admitted if the hard limit of open files is too
+    /// low
     #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub clients: usize,
-    /// How long a connection may be idle, 1 to 3600 seconds. Must be longer than the idle timeout of the load balancer
+    /// How long a connection may be idle, 1 to 3600 seconds. Must be longer than the idle timeout
+    /// of the load balancer
     #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds(1..=3_600))]
     pub idle_timeout: Duration,
-    /// How long requests are still served after SIGTERM, while /readyz already responds with 503, 0 to 600 seconds
+    /// How long requests are still served after SIGTERM, while /readyz already responds with 503,
+    /// 0 to 600 seconds
     #[arg(long, env = "STOCK_DRAIN", default_value = "5", value_parser = seconds(0..=600))]
     pub drain: Duration,
     /// How long a shutdown waits for requests in flight, 1 to 600 seconds
@@ -157,7 +167,8 @@ pub struct Settings {
     /// Format of log lines: text or json
     #[arg(long, env = "STOCK_LOG_FORMAT", default_value = "text", value_parser = word::<LogFormat>)]
     pub log_format: LogFormat,
-    /// Log levels: off, error, warn, info, debug, trace, or target=level pairs, separated by commas
+    /// Log levels: off, error, warn, info, debug, trace, or target=level pairs, separated by
+    /// commas
     #[arg(long, env = "RUST_LOG")]
     pub rust_log: Option<String>,
 }

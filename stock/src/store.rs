@@ -1,15 +1,16 @@
 //! The database: records, their log and the holds of orders, on MySQL, MariaDB or SQLite.
 //!
-//! The store reads and writes rows in transactions. The rules for changes are elsewhere. One statement reads or writes
-//! any number of rows.
+//! The store reads and writes rows in transactions. The rules for changes are elsewhere. One
+//! statement reads or writes any number of rows.
 
 #![allow(
     clippy::missing_errors_doc,
     reason = "`StoreError` says what each error means"
 )]
 
-// Each table has a module with its statements, its rows and its methods. `changeset`, `creation`, `products` and
-// `pruning` write several tables. `db` has the connections. It reads a table only to choose between hosts.
+// Each table has a module with its statements, its rows and its methods. `changeset`, `creation`,
+// `products` and `pruning` write several tables. `db` has the connections. It reads a table only to
+// choose between hosts.
 mod changeset;
 #[cfg(feature = "service")]
 pub(crate) mod check;
@@ -81,7 +82,8 @@ pub(crate) use self::records::{LockWait, PrefixSearch, Search};
 pub(crate) use self::skus::Binding;
 pub use self::transaction::Transaction;
 
-/// A database. If it stops responding, calls fail with [`StoreError::Unavailable`] after some seconds.
+/// A database. If it stops responding, calls fail with [`StoreError::Unavailable`] after some
+/// seconds.
 #[derive(Debug)]
 pub struct Store {
     url: DatabaseUrl,
@@ -113,8 +115,8 @@ struct SharedQueries {
 /// The settings of a database connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Access {
-    /// The longest lease that any instance takes; 10 seconds by default. If a process is stopped, the server ends its
-    /// transaction and unlocks its rows a second after that at the latest.
+    /// The longest lease that any instance takes; 10 seconds by default. If a process is stopped,
+    /// the server ends its transaction and unlocks its rows a second after that at the latest.
     pub lease: Duration,
     /// How writers are ordered. The default is row locks.
     pub writers: Writers,
@@ -127,8 +129,8 @@ pub struct Access {
 pub enum Writers {
     /// Row locks only. Many writers may queue for a row.
     Queue,
-    /// Leases. If a row is locked all the same, its writer has no lease or has lost it. Other writers do not wait long
-    /// for the row, because they have other rows to write.
+    /// Leases. If a row is locked all the same, its writer has no lease or has lost it. Other
+    /// writers do not wait long for the row, because they have other rows to write.
     HoldLeases,
 }
 
@@ -178,7 +180,8 @@ fn with_pools(url: &DatabaseUrl, pools: [Pool; 2], setbacks: Setbacks) -> Arc<St
     })
 }
 
-/// A record, and the sums of its log and its holds, at one moment. `None` if there is no such record.
+/// A record, and the sums of its log and its holds, at one moment. `None` if there is no such
+/// record.
 pub async fn audit(store: &Store, key: StockKey) -> Result<Option<Audit>, StoreError> {
     let mut transaction = store.begin().await?;
     let Some(row) = transaction.lock_rows(&[key]).await?.pop() else {
@@ -206,7 +209,8 @@ pub enum Creation {
     Existing(StockRecord),
 }
 
-/// A lock that only one instance can have: see [`Store::expiry_lock`]. It ends with its connection, also on drop.
+/// A lock that only one instance can have: see [`Store::expiry_lock`]. It ends with its connection,
+/// also on drop.
 #[derive(Debug)]
 pub struct DatabaseLock(Option<MySqlConnection>);
 
@@ -227,7 +231,8 @@ impl Store {
         &self.url
     }
 
-    /// Names the database, whichever address leads to it. `None` while two hosts take writes, and so neither is in use.
+    /// Names the database, whichever address leads to it. `None` while two hosts take writes, and
+    /// so neither is in use.
     pub(crate) fn identity(&self) -> Option<String> {
         match &self.reads {
             Pool::MySql(server) => server.identity(),
@@ -240,7 +245,8 @@ impl Store {
         self.setbacks.subscribe()
     }
 
-    /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled back.
+    /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled
+    /// back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
         Ok(Transaction {
             session: self.transactions.session().await?.begin().await?,
@@ -269,8 +275,8 @@ impl Store {
         found.iter().map(read).collect()
     }
 
-    /// What a statement finds. Its last value is how many rows it may return: one more than fit, to see whether there is
-    /// another page.
+    /// What a statement finds. Its last value is how many rows it may return: one more than fit, to
+    /// see whether there is another page.
     async fn page<T>(
         &self,
         statement: Statement<'_>,
@@ -292,8 +298,8 @@ impl Store {
         Ok(found)
     }
 
-    /// The lock for unlocking expired holds, among all instances on this database. `None` while another instance has it.
-    /// Always granted for SQLite, where all instances are on one machine.
+    /// The lock for unlocking expired holds, among all instances on this database. `None` while
+    /// another instance has it. Always granted for SQLite, where all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.transactions {
             Pool::MySql(server) => mysql::expiry_lock(&server.pool()?).await,
@@ -301,7 +307,8 @@ impl Store {
         }
     }
 
-    /// The server's settings under which it may lose commits in a crash, each with its value and what is durable.
+    /// The server's settings under which it may lose commits in a crash, each with its value and
+    /// what is durable.
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
         match &self.reads {
             Pool::MySql(server) => mysql::durability_warnings(&server.pool()?).await,

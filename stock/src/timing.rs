@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-/// The default time of a lease. The server ends a silent session one second later, which frees the rows of a frozen
-/// instance. `STOCK_LOCK_TTL` does not move that limit: other instances wait for its rows, and never for its leases.
+/// The default time of a lease. The server ends a silent session one second later, which frees the
+/// rows of a frozen instance. `STOCK_LOCK_TTL` does not move that limit: other instances wait for
+/// its rows, and never for its leases.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
 /// The two row waits in milliseconds, as literals for the text of a statement.
@@ -16,7 +17,8 @@ macro_rules! row_wait_millis {
     };
 }
 
-/// Begins a `SELECT` with one of these waits as its time limit. MariaDB reads the first comment, and MySQL the second.
+/// Begins a `SELECT` with one of these waits as its time limit. MariaDB reads the first comment,
+/// and MySQL the second.
 macro_rules! select_within {
     ($wait:ident) => {
         concat!(
@@ -35,27 +37,31 @@ pub(crate) use {row_wait_millis, select_within};
 /// How long a shared transaction waits for locked rows. Then it goes on with the free ones.
 const SHORT_ROW_WAIT: Duration = Duration::from_millis(row_wait_millis!(short));
 
-/// How long a transaction waits for rows that were locked at the first attempt, by transactions that still make progress.
+/// How long a transaction waits for rows that were locked at the first attempt, by transactions
+/// that still make progress.
 const MEDIUM_ROW_WAIT: Duration = Duration::from_millis(row_wait_millis!(medium));
 
 /// `innodb_lock_wait_timeout` for shared transactions. MySQL accepts no shorter time.
 pub(crate) const SHARED_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// `innodb_lock_wait_timeout` if each request has its own transaction, so that many transactions queue for a row. All
-/// sessions also use it as `lock_wait_timeout`, which limits the wait for a backup or an `ALTER TABLE`.
+/// `innodb_lock_wait_timeout` if each request has its own transaction, so that many transactions
+/// queue for a row. All sessions also use it as `lock_wait_timeout`, which limits the wait for a
+/// backup or an `ALTER TABLE`.
 pub(crate) const QUEUED_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the store waits for a response of the database. Then it closes the connection.
 pub(crate) const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// How long a forwarded request waits for a record's lease. All requests of a message share one response, so a longer
-/// wait would delay requests for other records. The sender gets the request back, and waits for the lease itself.
+/// How long a forwarded request waits for a record's lease. All requests of a message share one
+/// response, so a longer wait would delay requests for other records. The sender gets the request
+/// back, and waits for the lease itself.
 pub(crate) const FORWARDED_LEASE_WAIT: Duration = Duration::from_millis(100);
 
 /// How long a forwarded request may wait for its transaction. Then the sender gets it back.
 pub(crate) const FORWARDED_QUEUE_WAIT: Duration = Duration::from_millis(600);
 
-/// How long a sender waits for the writer. Then the sender raises the fence, and commits its requests itself.
+/// How long a sender waits for the writer. Then the sender raises the fence, and commits its
+/// requests itself.
 pub(crate) const WRITER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often an instance with busy records asks the lock nodes who the writer is.
@@ -69,23 +75,25 @@ const fn is_shorter(shorter: Duration, longer: Duration) -> bool {
 }
 
 const _: () = {
-    // A wait for rows must end by the statement's own timeout before the server's lock timeout, so that the transaction
-    // can continue.
+    // A wait for rows must end by the statement's own timeout before the server's lock timeout, so
+    // that the transaction can continue.
     assert!(is_shorter(SHORT_ROW_WAIT, MEDIUM_ROW_WAIT));
     assert!(is_shorter(MEDIUM_ROW_WAIT, SHARED_LOCK_TIMEOUT));
     // The server must report a lock timeout before the store decides that the server is dead.
     assert!(is_shorter(SHARED_LOCK_TIMEOUT, QUEUED_LOCK_TIMEOUT));
     assert!(is_shorter(QUEUED_LOCK_TIMEOUT, DATABASE_TIMEOUT));
-    // When the database stops responding, the client must close the connection first. Only later, after `LEASE`, may
-    // the server end the session and release the row locks of its transaction.
+    // When the database stops responding, the client must close the connection first. Only later,
+    // after `LEASE`, may the server end the session and release the row locks of its transaction.
     assert!(is_shorter(DATABASE_TIMEOUT, LEASE));
-    // Instances forward requests to one elected instance, the writer. A writer that is only overloaded, or waits for a
-    // locked row, must respond before the forwarding instance times out. A retry with `MEDIUM_ROW_WAIT` can take
-    // longer. The forwarding instance then runs the request itself, which costs only time.
+    // Instances forward requests to one elected instance, the writer. A writer that is only
+    // overloaded, or waits for a locked row, must respond before the forwarding instance times out.
+    // A retry with `MEDIUM_ROW_WAIT` can take longer. The forwarding instance then runs the request
+    // itself, which costs only time.
     assert!(is_shorter(FORWARDED_LEASE_WAIT, FORWARDED_QUEUE_WAIT));
     let longest_wait = FORWARDED_QUEUE_WAIT.saturating_add(SHORT_ROW_WAIT);
     assert!(is_shorter(longest_wait, WRITER_TIMEOUT));
-    // A writer that cannot commit releases its lease, and stays out of the election for `RESIGNATION`. The other
-    // instances must check the lease within that time, so that one of them can take over.
+    // A writer that cannot commit releases its lease, and stays out of the election for
+    // `RESIGNATION`. The other instances must check the lease within that time, so that one of them
+    // can take over.
     assert!(is_shorter(ELECTION_INTERVAL, RESIGNATION));
 };

@@ -1,9 +1,10 @@
 //! Checks that run on several databases or repositories. A check panics if the product is wrong.
 //!
-//! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their names end
-//! with the tier and the setup, such as `a_transfer_between_warehouses_is_atomic_and_idempotent::servers::row_lock`. The
-//! checks in `clusters` have their tiers inside. Those in the other files take arguments, and the tests
-//! of the tiers call them.
+//! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their
+//! names end with the tier and the setup, such as
+//! `a_transfer_between_warehouses_is_atomic_and_idempotent::servers::row_lock`. The checks in
+//! `clusters` have their tiers inside. Those in the other files take arguments, and the tests of
+//! the tiers call them.
 
 #[cfg(feature = "server-tests")]
 mod clusters;

@@ -12,7 +12,8 @@ use crate::command::{announce, cargo, root, run, target};
 /// The version of the workspace.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The manual, and the files that it uses. They keep their paths, for its commands and the links between its pages.
+/// The manual, and the files that it uses. They keep their paths, for its commands and the links
+/// between its pages.
 const MANUAL: [&str; 14] = [
     "README.md",
     "CHANGELOG.md",
@@ -38,7 +39,8 @@ pub(crate) struct Options {
     tag: Option<String>,
 }
 
-/// Writes `NAME.tar.gz` and `NAME.tar.gz.sha256`. The archive has one folder, `NAME`, with the programs in `bin`.
+/// Writes `NAME.tar.gz` and `NAME.tar.gz.sha256`. The archive has one folder, `NAME`, with the
+/// programs in `bin`.
 pub(crate) fn build(options: &Options) -> anyhow::Result<()> {
     if let Some(tag) = &options.tag {
         ensure!(

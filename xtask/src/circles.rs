@@ -1,4 +1,5 @@
-//! Finds import circles: modules beside each other that need each other, directly or through others.
+//! Finds import circles: modules beside each other that need each other, directly or through
+//! others.
 //!
 //! A module counts together with its children, so it may share types with them.
 

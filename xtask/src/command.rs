@@ -1,4 +1,5 @@
-//! Runs other programs and prints their commands, so that users can see slow steps and repeat them by hand.
+//! Runs other programs and prints their commands, so that users can see slow steps and repeat them
+//! by hand.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -16,8 +17,8 @@ pub(crate) fn announce(step: &str) {
 /// A cargo command, at the root of the workspace.
 pub(crate) fn cargo(args: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // `cargo run` sets variables that describe this package. Some build scripts run again when they change, and everything
-    // that depends on them is compiled again.
+    // `cargo run` sets variables that describe this package. Some build scripts run again when they
+    // change, and everything that depends on them is compiled again.
     let describes_package =
         |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
     for (name, _) in
@@ -63,7 +64,8 @@ pub(crate) fn run_quietly(command: &mut Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs an installation and a build at the same time, because installations mostly wait for the network and the disk.
+/// Runs an installation and a build at the same time, because installations mostly wait for the
+/// network and the disk.
 ///
 /// # Errors
 ///

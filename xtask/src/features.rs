@@ -1,4 +1,5 @@
-//! Checks the crates with the features that users choose. A build of the workspace unifies features, which hides a feature that a crate forgot to enable.
+//! Checks the crates with the features that users choose. A build of the workspace unifies
+//! features, which hides a feature that a crate forgot to enable.
 
 use crate::command::{announce, cargo, run};
 

@@ -71,7 +71,8 @@ impl Imports {
         pairs
     }
 
-    /// The module that defines an item. Follows a module that only imports it from one of its children.
+    /// The module that defines an item. Follows a module that only imports it from one of its
+    /// children.
     fn home(&self, path: &[String]) -> Option<&Names> {
         let mut beginnings = (0..=path.len()).rev().map(|length| &path[..length]);
         let (module, paths) = beginnings.find_map(|it| self.0.get_key_value(it))?;
@@ -117,7 +118,8 @@ fn paths_in(tokens: TokenStream, module: &[String]) -> Vec<Names> {
     paths
 }
 
-/// Continues `path` with the beginning of `tokens`, and adds each of its ends. Returns the tokens behind it.
+/// Continues `path` with the beginning of `tokens`, and adds each of its ends. Returns the tokens
+/// behind it.
 fn follow<'a>(mut path: Names, tokens: &'a [TokenTree], ends: &mut Vec<Names>) -> &'a [TokenTree] {
     match tokens {
         [TokenTree::Group(group), rest @ ..] if group.delimiter() == Delimiter::Brace => {

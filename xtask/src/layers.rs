@@ -1,4 +1,5 @@
-//! Checks the layers: a file imports only from its own layer or lower ones, and no imports run in a circle.
+//! Checks the layers: a file imports only from its own layer or lower ones, and no imports run in a
+//! circle.
 
 use std::path::Path;
 

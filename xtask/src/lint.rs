@@ -83,7 +83,8 @@ fn check_crates() -> anyhow::Result<()> {
         "warnings",
     ]))?;
     announce("documentation");
-    // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
+    // `stock` enables every feature of `redlock` that has public items. The next check reuses this
+    // build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
     announce("public API");

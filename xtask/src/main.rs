@@ -35,13 +35,15 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Install missing programs, then test both crates on real servers. `--long` runs the other tests.
+    /// Install missing programs, then test both crates on real servers. `--long` runs the other
+    /// tests.
     Test(test::Options),
     /// Check formatting, dependencies, packages, clippy, documentation and the public API.
     Lint,
     /// Run the checks that take too long for each change, such as the releases beside this version.
     Prerelease(prerelease::Options),
-    /// Write the public API of both crates into their `public-api.txt`, and compare it with the releases.
+    /// Write the public API of both crates into their `public-api.txt`, and compare it with the
+    /// releases.
     Api,
     /// Build releases from the git history, and run them beside the present version.
     Beside(release::Beside),

@@ -212,7 +212,8 @@ fn runs(program: &str, args: &[&str]) -> bool {
     succeeds(Command::new(program).args(args), Duration::from_secs(30))
 }
 
-/// Whether nss_wrapper is installed. Preloads it into `grep`, and searches the memory map of that process.
+/// Whether nss_wrapper is installed. Preloads it into `grep`, and searches the memory map of that
+/// process.
 fn has_nss_wrapper() -> bool {
     let mut grep = Command::new("grep");
     succeeds(

@@ -1,4 +1,5 @@
-//! `cargo xtask prerelease`: the checks that take too long for each change, or that can fail without one.
+//! `cargo xtask prerelease`: the checks that take too long for each change, or that can fail
+//! without one.
 
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
@@ -18,7 +19,8 @@ const ADVISORIES: &str = "https://github.com/RustSec/advisory-db";
 /// The options of `cargo xtask prerelease`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The checks to run. A check that is named fails if it cannot run on this machine [default: all].
+    /// The checks to run. A check that is named fails if it cannot run on this machine [default:
+    /// all].
     checks: Vec<Check>,
 }
 

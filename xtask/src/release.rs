@@ -51,11 +51,13 @@ pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Builds the present bench with the `redlock` of a release, and lets that program take part in the bench.
+/// Builds the present bench with the `redlock` of a release, and lets that program take part in the
+/// bench.
 pub(crate) fn bench(Bench { release, arguments }: &Bench) -> anyhow::Result<ExitCode> {
     announce(&format!("build the bench with {release}"));
     let released = build_bench(&check_out(release)?, "released")?;
-    // Builds the present version in the same way, so that both programs have the same features and settings.
+    // Builds the present version in the same way, so that both programs have the same features and
+    // settings.
     announce("build the bench with the present version");
     let mut bench = Command::new(build_bench(&root(), "present")?);
     bench.args(["--bench", "--release"]);
@@ -63,7 +65,8 @@ pub(crate) fn bench(Bench { release, arguments }: &Bench) -> anyhow::Result<Exit
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds the present bench and kit with the `redlock` of the workspace at `source`. Returns the program.
+/// Builds the present bench and kit with the `redlock` of the workspace at `source`. Returns the
+/// program.
 fn build_bench(source: &Path, name: &str) -> anyhow::Result<PathBuf> {
     let package = target().join("releases").join(name);
     fs::create_dir_all(&package)?;

@@ -48,7 +48,8 @@ const RUN_OPTIONS: [&str; 12] = [
 pub(crate) struct Test {
     /// Such as `redlock::redlock-tests`, or `redlock` for the library.
     binary: String,
-    /// The modules and the function, such as `servers::cli::run::run_prints_the_holder_or_the_unavailable_nodes_during_a_long_wait`.
+    /// The modules and the function, such as
+    /// `servers::cli::run::run_prints_the_holder_or_the_unavailable_nodes_during_a_long_wait`.
     name: String,
 }
 

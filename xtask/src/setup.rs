@@ -11,8 +11,8 @@ use crate::command::{announce, cargo, run, run_quietly, succeeds};
 use crate::containers;
 use crate::needs::Need;
 
-/// Installs packages without starting their services, because tests start their own servers. Small systems could not
-/// start services anyway.
+/// Installs packages without starting their services, because tests start their own servers. Small
+/// systems could not start services anyway.
 const INSTALL: &str = r#"
 set -e
 export DEBIAN_FRONTEND=noninteractive

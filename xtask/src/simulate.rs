@@ -9,16 +9,17 @@ use crate::command::cargo;
 /// The options of `cargo xtask simulate`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// A seed, which is shown with all its events, or a range of seeds (`0..2000`), which is shown with its violations.
-    /// From 1000000 on, managers have different settings and nodes have wrong clocks. From 2000000 on, counters
-    /// expire and managers have wrong clocks.
+    /// A seed, which is shown with all its events, or a range of seeds (`0..2000`), which is shown
+    /// with its violations. From 1000000 on, managers have different settings and nodes have wrong
+    /// clocks. From 2000000 on, counters expire and managers have wrong clocks.
     #[arg(long, value_name = "N")]
     seed: String,
-    /// The bug to plant: `quorum-over-granted`, `validity-from-reply`, `heal-before-quorum`, `late-grants-kept`,
-    /// `hand-over-repeats-token`, `clock-difference-ignored`, `max-ttl-of-others-ignored`, `readers-hand-over`,
-    /// `readers-leave-for-all`, `writers-leave-no-mark` or `restart-guard-off`. From seed 2000000 on also
-    /// `timer-leaves-floor`, `counter-hides-floor`, `counter-ends-before-timer`, `short-counter-above-mark` and
-    /// `clock-ahead-raises-mark`.
+    /// The bug to plant: `quorum-over-granted`, `validity-from-reply`, `heal-before-quorum`,
+    /// `late-grants-kept`, `hand-over-repeats-token`, `clock-difference-ignored`,
+    /// `max-ttl-of-others-ignored`, `readers-hand-over`, `readers-leave-for-all`,
+    /// `writers-leave-no-mark` or `restart-guard-off`. From seed 2000000 on also
+    /// `timer-leaves-floor`, `counter-hides-floor`, `counter-ends-before-timer`,
+    /// `short-counter-above-mark` and `clock-ahead-raises-mark`.
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! `cargo xtask test`: runs the short suite, the long one, or chosen tests. Lists those that cannot run on this machine.
+//! `cargo xtask test`: runs the short suite, the long one, or chosen tests. Lists those that cannot
+//! run on this machine.
 
 use std::io::{BufRead, BufReader, IsTerminal};
 use std::num::NonZero;
@@ -45,7 +46,8 @@ const THREADS: &str = "NEXTEST_TEST_THREADS";
 /// The crates that `--quick` knows, each with the programs that its tests are in.
 const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", &["stock-tests"])];
 
-/// The short suite, as a filter of the runner. The long suite is its complement, so each test is in exactly one of them.
+/// The short suite, as a filter of the runner. The long suite is its complement, so each test is in
+/// exactly one of them.
 const SHORT: &str = "(package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 
@@ -63,7 +65,8 @@ const SHORT_TARGETS: [&str; 6] = [
 ///
 /// # Errors
 ///
-/// If something cannot be installed, or doc tests fail. Other failed tests only change the exit code.
+/// If something cannot be installed, or doc tests fail. Other failed tests only change the exit
+/// code.
 pub(crate) fn run_tests(options: &Options) -> anyhow::Result<ExitCode> {
     setup::nextest()?;
     if options.quick {
@@ -81,7 +84,8 @@ pub(crate) fn run_tests(options: &Options) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Builds only the needed programs. The features are those of the whole workspace, so that nothing is built twice.
+/// Builds only the needed programs. The features are those of the whole workspace, so that nothing
+/// is built twice.
 fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
     let output = Command::new("git")
         .args(["status", "--porcelain"])
@@ -122,8 +126,8 @@ fn run_short() -> anyhow::Result<ExitCode> {
     Ok(code(command.status()?))
 }
 
-/// Installs missing programs, and runs the long suite. The test runner comes last, so that its summary
-/// ends the output.
+/// Installs missing programs, and runs the long suite. The test runner comes last, so that its
+/// summary ends the output.
 fn run_long(options: &Options) -> anyhow::Result<ExitCode> {
     let no_containers = why_no_containers(options)?;
     let packages = setup::packages_to_install(&needs::of_all(no_containers.is_none()))?;
@@ -276,8 +280,8 @@ fn runner(profile: &str) -> Command {
     command
 }
 
-/// Runs three times as many tests in parallel as there are processors. Tests spend three quarters of their time waiting
-/// for servers, leases and faults.
+/// Runs three times as many tests in parallel as there are processors. Tests spend three quarters
+/// of their time waiting for servers, leases and faults.
 fn wait_together(command: &mut Command) {
     if std::env::var_os(THREADS).is_none() {
         let processors = std::thread::available_parallelism().map_or(1, NonZero::get);

@@ -1,5 +1,5 @@
-//! `cargo xtask chaos` passes its arguments to the program `chaos`, and has the same exit status. Here a script
-//! replaces cargo.
+//! `cargo xtask chaos` passes its arguments to the program `chaos`, and has the same exit status.
+//! Here a script replaces cargo.
 
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(

@@ -1,4 +1,5 @@
-//! Runs the `cargo` commands of all documents. They include the whole test suite, so this test is not a part of it.
+//! Runs the `cargo` commands of all documents. They include the whole test suite, so this test is
+//! not a part of it.
 #![allow(
     clippy::unwrap_used,
     reason = "in a test a failed unwrap is a failed test"
@@ -110,7 +111,8 @@ fn commands() -> Vec<String> {
     commands
 }
 
-/// Returns the arguments to run. Placeholders get values, long runs are shortened, and files go to `folder`.
+/// Returns the arguments to run. Placeholders get values, long runs are shortened, and files go to
+/// `folder`.
 fn arguments(command: &str, database: &SqlServer, folder: &Path) -> Vec<String> {
     let previous = [""].into_iter().chain(command.split(' '));
     let words = previous.zip(command.split(' ')).map(|pair| match pair {

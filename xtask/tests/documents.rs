@@ -53,8 +53,8 @@ fn relative_links_resolve_and_stay_in_their_package() {
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
-/// Released programs and their alerts send users to these pages, so the pages must stay. Each entry has a page, and
-/// what the user looks for there.
+/// Released programs and their alerts send users to these pages, so the pages must stay. Each entry
+/// has a page, and what the user looks for there.
 const NAMED_BY_RELEASES: [(&str, &str); 5] = [
     // The error of `stock backup` on MySQL and MariaDB, in 0.1.2.
     ("stock/docs/backup.md", "\n## Restore\n"),
@@ -62,7 +62,8 @@ const NAMED_BY_RELEASES: [(&str, &str); 5] = [
     ("stock/docs/monitoring.md", "\n## Alerts\n"),
     // The same line in 0.1.0.
     ("stock/docs/operating.md", "](monitoring.md#alerts)"),
-    // The documentation of `RedisNode` names this section of the guide, which leads on to the operator's page.
+    // The documentation of `RedisNode` names this section of the guide, which leads on to the
+    // operator's page.
     ("redlock/docs/guide.md", "| Passwords and permissions |"),
     (
         "redlock/docs/operating.md",

@@ -1,4 +1,5 @@
-//! The calls of a shop, as `stock/docs/orders.md` describes them: set the cart, pay, cancel, and the events in between.
+//! The calls of a shop, as `stock/docs/orders.md` describes them: set the cart, pay, cancel, and
+//! the events in between.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -59,12 +60,14 @@ impl Checkout {
             .timeout_global(Some(Duration::from_secs(35)))
     }
 
-    /// Holds a cart for 15 minutes. `revision` must be new for each call, even if the cart is the same.
+    /// Holds a cart for 15 minutes. `revision` must be new for each call, even if the cart is the
+    /// same.
     pub(crate) fn set_cart(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
         self.hold(order, revision, cart, CART_TIME)
     }
 
-    /// Handles a notice that the payment of `cart` is pending, such as a bank transfer. Holds the cart for a week.
+    /// Handles a notice that the payment of `cart` is pending, such as a bank transfer. Holds the
+    /// cart for a week.
     pub(crate) fn pending(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
         if lines(cart).is_empty() {
             return Ok(Held::Yes);
@@ -75,16 +78,19 @@ impl Checkout {
             (409, response) if response["code"] == "hold_expired" && !was_paid(&response) => {
                 self.hold(order, revision, cart, PENDING_TIME)
             }
-            // Any other 409 means that the notice is late: the order was paid, emptied or cancelled.
+            // Any other 409 means that the notice is late: the order was paid, emptied or
+            // cancelled.
             (200 | 409, _) => Ok(Held::Yes),
             (_, response) => Err(response.to_string().into()),
         }
     }
 
-    /// Handles a notice that `cart` was paid. It may be late, or the second one. `payment` is the provider's id.
-    /// An order on invoice is paid when it is accepted, with the invoice's number. Its money then needs no call.
+    /// Handles a notice that `cart` was paid. It may be late, or the second one. `payment` is the
+    /// provider's id. An order on invoice is paid when it is accepted, with the invoice's number.
+    /// Its money then needs no call.
     ///
-    /// `cart` must be stored with the payment, and stay as it was even if the order is changed later.
+    /// `cart` must be stored with the payment, and stay as it was even if the order is changed
+    /// later.
     pub(crate) fn pay(&self, order: &str, payment: &str, cart: &Cart) -> Result<Payment> {
         let lines = lines(cart);
         if lines.is_empty() {
@@ -103,8 +109,8 @@ impl Checkout {
         }
     }
 
-    /// Handles a notice that a payment was refunded. The order goes on after a partial refund, or if another payment has
-    /// paid it.
+    /// Handles a notice that a payment was refunded. The order goes on after a partial refund, or
+    /// if another payment has paid it.
     pub(crate) fn refunded(
         &self,
         order: &str,
@@ -121,9 +127,11 @@ impl Checkout {
         }
     }
 
-    /// Takes articles out of a paid order, and puts others in. `number` must be new for each change of the order.
+    /// Takes articles out of a paid order, and puts others in. `number` must be new for each change
+    /// of the order.
     ///
-    /// Refund the difference only after this call. Articles that need another payment get an order of their own.
+    /// Refund the difference only after this call. Articles that need another payment get an order
+    /// of their own.
     pub(crate) fn change(
         &self,
         order: &str,
@@ -161,7 +169,8 @@ impl Checkout {
         let id = format!("{order}-cart-{revision}");
         let lines = lines(cart);
         if lines.is_empty() {
-            // Unlike a cancellation, this leaves paid units alone. 409 means that nothing was locked.
+            // Unlike a cancellation, this leaves paid units alone. 409 means that nothing was
+            // locked.
             let body = json!({"request_id": id});
             return match self.post(&format!("orders/{order}/unlock"), &body)? {
                 (200 | 409, _) => Ok(Held::Yes),
@@ -194,12 +203,14 @@ impl Checkout {
     }
 }
 
-/// Whether the service counts an article. Ask your catalog here: gift cards and downloads have no stock.
+/// Whether the service counts an article. Ask your catalog here: gift cards and downloads have no
+/// stock.
 fn has_stock(sku: &str) -> bool {
     !sku.starts_with("GIFT-")
 }
 
-/// Returns the lines that have stock. They are sorted, so that each notice of a payment gives the same request.
+/// Returns the lines that have stock. They are sorted, so that each notice of a payment gives the
+/// same request.
 fn lines(cart: &Cart) -> Vec<Value> {
     let mut cart = cart.to_vec();
     cart.retain(|(sku, _)| has_stock(sku));

@@ -1,8 +1,8 @@
-//! Leader election: one of several processes leads. When it dies, another one takes over, and all processes learn its
-//! name.
+//! Leader election: one of several processes leads. When it dies, another one takes over, and all
+//! processes learn its name.
 //!
-//! Set `REDLOCK_NODES` to three Redis servers. Start `cargo run -p election -- ada` in one terminal, and the same with
-//! other names in others. Ctrl-C kills the leader.
+//! Set `REDLOCK_NODES` to three Redis servers. Start `cargo run -p election -- ada` in one
+//! terminal, and the same with other names in others. Ctrl-C kills the leader.
 
 use std::time::Duration;
 
@@ -18,7 +18,8 @@ async fn main() -> anyhow::Result<()> {
         .nth(1)
         .context("this candidate has no name: cargo run -p election -- ada")?;
     let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
-    // Other processes see the owner. A service uses its address, so that they can send requests to it.
+    // Other processes see the owner. A service uses its address, so that they can send requests to
+    // it.
     let redlock = Redlock::builder()
         .nodes([nodes])
         .owner(&name)

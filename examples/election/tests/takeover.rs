@@ -25,7 +25,8 @@ fn start(name: &'static str, nodes: &str, lines: UnboundedSender<(&'static str, 
     child
 }
 
-/// Reads until there is a new leader and `followers` others know it. Returns its name and its token.
+/// Reads until there is a new leader and `followers` others know it. Returns its name and its
+/// token.
 async fn elected(
     lines: &mut UnboundedReceiver<(&'static str, String)>,
     followers: usize,

@@ -1,7 +1,7 @@
 //! A shop with `stock` as a library: twenty buyers want ten shirts.
 //!
-//! Each buyer orders a shirt and a mug, all or nothing. One of the lucky ones cancels, and the others pay. Run it with
-//! `cargo run -p shop`. It needs no server.
+//! Each buyer orders a shirt and a mug, all or nothing. One of the lucky ones cancels, and the
+//! others pay. Run it with `cargo run -p shop`. It needs no server.
 
 use std::time::Duration;
 

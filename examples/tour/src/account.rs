@@ -22,13 +22,15 @@ pub struct Account {
 }
 
 impl Account {
-    /// Returns the balance. Stores the token first, so that an older holder cannot write after this read.
+    /// Returns the balance. Stores the token first, so that an older holder cannot write after this
+    /// read.
     pub fn read(&self, token: Option<FencingToken>) -> u32 {
         self.largest_token.set(self.largest_token.get().max(token));
         self.balance.get()
     }
 
-    /// Returns whether the write is accepted. In SQL, the check is `UPDATE … WHERE fence <= :token`.
+    /// Returns whether the write is accepted. In SQL, the check is `UPDATE … WHERE fence <=
+    /// :token`.
     pub fn write(&self, balance: u32, token: Option<FencingToken>) -> bool {
         if self.tokens == Tokens::Checked && token < self.largest_token.get() {
             return false;

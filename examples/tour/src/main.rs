@@ -1,10 +1,11 @@
 //! A tour of the lock in five acts: `cargo run -p tour`. It needs no server.
 //!
-//! Workers deposit into one account. A deposit reads the balance, takes some time, and writes the balance plus one.
-//! If two deposits overlap, one of them is lost. So the balance shows whether the lock has done its job.
+//! Workers deposit into one account. A deposit reads the balance, takes some time, and writes the
+//! balance plus one. If two deposits overlap, one of them is lost. So the balance shows whether the
+//! lock has done its job.
 //!
-//! The lock is the real one, with its defaults. The nodes, the network and the time are simulated, so each run is the
-//! same. The exit status is 1 if an act does not end as `main` expects.
+//! The lock is the real one, with its defaults. The nodes, the network and the time are simulated,
+//! so each run is the same. The exit status is 1 if an act does not end as `main` expects.
 
 mod account;
 mod scene;
@@ -96,7 +97,8 @@ async fn failing_nodes(scene: &Scene) -> Result {
     Ok(())
 }
 
-/// Act 3. A lock is a lease: it expires unless its holder renews it. So a dead holder blocks others for one ttl at most.
+/// Act 3. A lock is a lease: it expires unless its holder renews it. So a dead holder blocks others
+/// for one ttl at most.
 async fn crashed_holder(scene: &Scene) -> Result {
     let [a, b] = [scene.worker(1)?, scene.worker(2)?];
     let guard_of_a = a.redlock.lock("account").await?;
@@ -107,7 +109,8 @@ async fn crashed_holder(scene: &Scene) -> Result {
 
 /// Act 4. Three nodes forget A's lock, and three are a majority that can grant it again.
 ///
-/// The restart guard, which is on by default, keeps a restarted node from voting until every older lease has expired.
+/// The restart guard, which is on by default, keeps a restarted node from voting until every older
+/// lease has expired.
 async fn restarted_nodes(scene: &Scene) -> Result {
     let [a, b] = [scene.worker(1)?, scene.worker(2)?];
     let guard_of_a = a.redlock.lock("account").await?;
@@ -124,10 +127,12 @@ async fn restarted_nodes(scene: &Scene) -> Result {
     result_of_b
 }
 
-/// Act 5. A's lease expires during a pause, such as a frozen virtual machine. A wakes up, and writes an old balance.
+/// Act 5. A's lease expires during a pause, such as a frozen virtual machine. A wakes up, and
+/// writes an old balance.
 ///
-/// No lock can prevent that, and a look at `is_valid` cannot either, because the pause may begin right after the look.
-/// Only the account can: B has shown it a larger fencing token, so it rejects A's smaller one.
+/// No lock can prevent that, and a look at `is_valid` cannot either, because the pause may begin
+/// right after the look. Only the account can: B has shown it a larger fencing token, so it rejects
+/// A's smaller one.
 async fn paused_holder(scene: &Scene) -> Result {
     let [a, b] = [scene.worker(1)?, scene.worker(2)?];
     let guard_of_a = a.redlock.lock("account").await?;

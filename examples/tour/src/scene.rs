@@ -1,4 +1,5 @@
-//! What each run of an act starts with: five new nodes, an empty account, and a timeline that begins at 0 s.
+//! What each run of an act starts with: five new nodes, an empty account, and a timeline that
+//! begins at 0 s.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! A web service that pays each order under a lock.
 //!
-//! Set `REDLOCK_NODES`, and start `cargo run -p web -- 127.0.0.1:8080`. Then send `POST /orders/42/pay` twice at once.
+//! Set `REDLOCK_NODES`, and start `cargo run -p web -- 127.0.0.1:8080`. Then send `POST
+//! /orders/42/pay` twice at once.
 
 use std::time::Duration;
 

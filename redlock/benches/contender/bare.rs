@@ -1,7 +1,8 @@
 //! The bare lock: a lock without a library, as fast as the Redis client.
 //!
-//! It uses one connection to each node and waits for a quorum. A task waits for the other answers, because the redis
-//! crate drops queued requests whose caller is gone. Otherwise a `SET` might be sent, but not its release.
+//! It uses one connection to each node and waits for a quorum. A task waits for the other answers,
+//! because the redis crate drops queued requests whose caller is gone. Otherwise a `SET` might be
+//! sent, but not its release.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -13,9 +14,11 @@ use redis::io::tcp::TcpSettings;
 use redis::{AsyncConnectionConfig, Cmd, IntoConnectionInfo as _, Value};
 
 const COMPARE_AND_DELETE: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) else return 0 end";
-/// The least that grants a fencing token and publishes the release. It takes one key, and reports no holder.
+/// The least that grants a fencing token and publishes the release. It takes one key, and reports
+/// no holder.
 const PLAIN: &str = include_str!("plain.lua");
-/// The size of the request queue. It never gets full, because then a release could overtake its acquire.
+/// The size of the request queue. It never gets full, because then a release could overtake its
+/// acquire.
 const QUEUE: usize = 1 << 20;
 
 /// How long the script keeps a counter, in milliseconds.
@@ -45,8 +48,8 @@ pub(crate) struct Claim {
 }
 
 impl Bare {
-    /// With `nodelay`, TCP sends each request at once. That is faster over a network. On the loopback it is slower with
-    /// many tasks, and the bare lock should be as fast as possible.
+    /// With `nodelay`, TCP sends each request at once. That is faster over a network. On the
+    /// loopback it is slower with many tasks, and the bare lock should be as fast as possible.
     pub(crate) async fn connect(
         urls: &[String],
         commands: Commands,

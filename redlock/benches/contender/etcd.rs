@@ -1,5 +1,6 @@
-//! etcd's own locks, on three nodes of this machine. Each request is on the disks of a majority before it is answered.
-//! Redis nodes write nothing, and are asked without a proxy: etcd gets its requests as JSON.
+//! etcd's own locks, on three nodes of this machine. Each request is on the disks of a majority
+//! before it is answered. Redis nodes write nothing, and are asked without a proxy: etcd gets its
+//! requests as JSON.
 
 use std::process::{Command, Stdio};
 use std::sync::Arc;

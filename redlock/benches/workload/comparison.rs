@@ -1,4 +1,5 @@
-//! Compares contenders on free locks. Each turn runs in a new process, so that the bench of a release can take part.
+//! Compares contenders on free locks. Each turn runs in a new process, so that the bench of a
+//! release can take part.
 
 use super::figures::Figures;
 use super::free::{Free, Load};

@@ -28,7 +28,8 @@ pub(crate) struct Record {
     sections: Vec<u32>,
     /// Sum of the times held, in seconds.
     held: f64,
-    /// All waits in microseconds, with the last one of each task, which ends after the time is over.
+    /// All waits in microseconds, with the last one of each task, which ends after the time is
+    /// over.
     waits: Vec<u64>,
 }
 
@@ -46,7 +47,8 @@ pub(crate) async fn contest(contender: &Contender, contest: &Contest) -> anyhow:
     Ok(all)
 }
 
-/// Works for exactly `time`. The timers of tokio have steps of a millisecond, so its sleep of 1 ms takes 2 ms.
+/// Works for exactly `time`. The timers of tokio have steps of a millisecond, so its sleep of 1 ms
+/// takes 2 ms.
 pub(super) async fn work(time: Duration) -> anyhow::Result<()> {
     Ok(tokio::task::spawn_blocking(move || std::thread::sleep(time)).await?)
 }

@@ -33,7 +33,8 @@ pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Resul
     Ok(())
 }
 
-/// Counts while the processes work: not their connecting, and not the last locks, which are granted after the time.
+/// Counts while the processes work: not their connecting, and not the last locks, which are granted
+/// after the time.
 async fn turn(bench: &Bench, urls: &[String], kind: Kind, work: Duration) -> anyhow::Result<Turn> {
     let time = bench.args.seconds;
     let contest = Contest {

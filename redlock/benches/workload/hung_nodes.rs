@@ -1,4 +1,5 @@
-//! Free locks while a minority of the nodes hangs. Their connections stay open, and nothing responds.
+//! Free locks while a minority of the nodes hangs. Their connections stay open, and nothing
+//! responds.
 
 use super::cycles::cycles;
 use super::{Bench, Report, connect};

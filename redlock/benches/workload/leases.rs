@@ -99,7 +99,8 @@ async fn release(guards: Vec<Guard>) -> usize {
         .await
 }
 
-/// Takes one lock again and again for `time`. Returns the p99 of acquiring it, and the cores that the process used.
+/// Takes one lock again and again for `time`. Returns the p99 of acquiring it, and the cores that
+/// the process used.
 async fn call(redlock: &Redlock, time: Duration) -> anyhow::Result<(f64, f64)> {
     let (started, processor) = (Instant::now(), processor_time());
     let mut times = Times::default();

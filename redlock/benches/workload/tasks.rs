@@ -17,7 +17,8 @@ const TTLS: u32 = 4;
 /// How the tasks use their locks.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Habit {
-    /// Each lock has a new name, and the task awaits its release. Every other habit differs in one point.
+    /// Each lock has a new name, and the task awaits its release. Every other habit differs in one
+    /// point.
     NewNames,
     RecurringNames,
     TryLock,

@@ -1,4 +1,5 @@
-//! Worker processes: the bench starts itself again, passes the job on the command line, and reads the result as JSON.
+//! Worker processes: the bench starts itself again, passes the job on the command line, and reads
+//! the result as JSON.
 
 use std::process::Command;
 use std::time::Duration;
@@ -89,7 +90,8 @@ pub(crate) async fn work(orders: String) -> anyhow::Result<()> {
             serde_json::to_string(&hold(&urls, &holding).await?)?
         }
     };
-    // Prints after the drop of the contender, which stops the servers of etcd. The parent then kills this process.
+    // Prints after the drop of the contender, which stops the servers of etcd. The parent then
+    // kills this process.
     println!("{RESULT}{result}");
     Ok(())
 }

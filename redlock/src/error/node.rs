@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::shown;
 
-/// The start of the detail of a quarantine after a failover. [`Cause`] has one variant for a restart and a failover.
+/// The start of the detail of a quarantine after a failover. [`Cause`] has one variant for a
+/// restart and a failover.
 pub(crate) const TOOK_OVER: &str = "a replica took over recently";
 
 /// Why a node did not vote.

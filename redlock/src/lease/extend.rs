@@ -23,8 +23,9 @@ pub(super) struct Extension {
 }
 
 impl Lease {
-    /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value, within the old validity.
-    /// The round takes at most `limit`, and `extra` while connections come up.
+    /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value,
+    /// within the old validity. The round takes at most `limit`, and `extra` while connections come
+    /// up.
     pub(super) async fn extend_by(
         &self,
         ttl: Duration,
@@ -167,9 +168,10 @@ impl Lease {
 
     /// Returns a test of whether the node with a given number may be healed.
     ///
-    /// A restarted node may have forgotten a grant that another client still counts, until its restart guard ends. The
-    /// next renewal could rest on the healed node, and let the key expire on the node that this client still needs. So
-    /// the quorum that has just extended the lease must keep the keys until the guard has ended.
+    /// A restarted node may have forgotten a grant that another client still counts, until its
+    /// restart guard ends. The next renewal could rest on the healed node, and let the key expire
+    /// on the node that this client still needs. So the quorum that has just extended the lease
+    /// must keep the keys until the guard has ended.
     fn is_safe_to_heal(&self) -> impl Fn(usize) -> bool + Send + Sync + use<> {
         let nodes = &self.inner.nodes;
         let kept = nodes.limits.validity(self.left_to_keep(), Duration::ZERO);
@@ -188,8 +190,8 @@ impl Lease {
         }
     }
 
-    /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has taken the lease.
-    /// Plans the retry.
+    /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has
+    /// taken the lease. Plans the retry.
     pub(super) fn begin_renewal(&self) -> Option<Duration> {
         let now = self.inner.nodes.clock.now();
         let mut state = self.inner.state.lock();

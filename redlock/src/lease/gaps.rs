@@ -41,7 +41,8 @@ struct Gap {
 }
 
 impl Gaps {
-    /// Returns the nodes that had not granted the claim when `round` was won with `verdict`, if there are any.
+    /// Returns the nodes that had not granted the claim when `round` was won with `verdict`, if
+    /// there are any.
     pub(crate) fn of(round: &Arc<Round>, verdict: &Verdict, now: Moment) -> Option<Arc<Self>> {
         let responses = verdict.responses.iter().enumerate();
         let others =

@@ -67,7 +67,8 @@ impl Holders {
         self.readers().map(Readers::range)
     }
 
-    /// Counts a further guard. False if the last reader has left, because the claim is then released.
+    /// Counts a further guard. False if the last reader has left, because the claim is then
+    /// released.
     pub(super) fn join(&self) -> bool {
         self.readers().is_none_or(Readers::join)
     }

@@ -7,8 +7,8 @@ use crate::node::{CONFIRMATION, Request};
 use crate::round::Until;
 
 impl Lease {
-    /// Ends the lease if no quorum holds it. Otherwise lets it be renewed as soon as the new primary accepts that, because the
-    /// key there may lack the latest renewals.
+    /// Ends the lease if no quorum holds it. Otherwise lets it be renewed as soon as the new
+    /// primary accepts that, because the key there may lack the latest renewals.
     pub(super) async fn check_after_move(self) {
         let check = Request::check(self.claim(), self.inner.grant.range.top);
         let Some(round) = self.send_unless_over(&check) else {

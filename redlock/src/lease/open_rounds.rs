@@ -1,7 +1,8 @@
 //! The renewals of a manager that wait for their responses.
 //!
 //! A retry beside an open round finds nodes that have come back, and asks for spare connections. On
-//! nodes that are only slow it adds load, so few such retries are made, however many leases are due.
+//! nodes that are only slow it adds load, so few such retries are made, however many leases are
+//! due.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -134,7 +134,8 @@ impl Lease {
         Ok(())
     }
 
-    /// Notes that no writer waits. For a moment, further readers then join without asking the nodes.
+    /// Notes that no writer waits. For a moment, further readers then join without asking the
+    /// nodes.
     pub(crate) fn admit_readers(&self) {
         let Inner { grant, nodes, .. } = &*self.inner;
         if let Some(readers) = grant.holders.readers() {

@@ -1,7 +1,7 @@
 //! The task of a manager that renews leases, and notices when one is over.
 //!
-//! One schedule serves every lease. Each lease is in it at most once. The task starts with the first lease, and ends
-//! with the manager.
+//! One schedule serves every lease. Each lease is in it at most once. The task starts with the
+//! first lease, and ends with the manager.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,8 @@ use super::open_rounds::OpenRounds;
 use crate::background;
 use crate::clock::{Clock, Moment};
 
-/// Timers stop while a computer sleeps, so the task checks the clock at least this often while there are leases.
+/// Timers stop while a computer sleeps, so the task checks the clock at least this often while
+/// there are leases.
 const RECHECK: Duration = Duration::from_millis(250);
 /// Most renewals at a time. After a stall all leases are due at once, and more requests would not
 /// get responses sooner.
@@ -52,7 +53,8 @@ impl Renewals {
         })
     }
 
-    /// Schedules the next check of `lease`, unless it is over. Starts the task if there is none: it ends with its runtime.
+    /// Schedules the next check of `lease`, unless it is over. Starts the task if there is none: it
+    /// ends with its runtime.
     pub(crate) fn schedule(self: &Arc<Self>, lease: &Lease) {
         let mut schedule = self.schedule.lock();
         // Compute the due time while the schedule is locked. Otherwise a lease that ends now could

@@ -1,8 +1,9 @@
 //! Gives the key of a long `hold_at_least` to every reachable node, before the release.
 //!
-//! When clients race, the winner often gets only two nodes of three, because a loser has the third for a moment. If one
-//! of the two restarts later, a quorum lacks the key. The restart guard does not help, because it lasts only as long as a
-//! lease. Renewals would heal the third node, but a short job ends before its first renewal.
+//! When clients race, the winner often gets only two nodes of three, because a loser has the third
+//! for a moment. If one of the two restarts later, a quorum lacks the key. The restart guard does
+//! not help, because it lasts only as long as a lease. Renewals would heal the third node, but a
+//! short job ends before its first renewal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,8 +38,8 @@ impl Lease {
         self.left_to_keep() > self.inner.nodes.limits.max_ttl
     }
 
-    /// Waits until every reachable node keeps the keys for the time of `hold_at_least`, at most `max_ttl`. Public for the
-    /// `redlock` command, which can wait longer than a release does.
+    /// Waits until every reachable node keeps the keys for the time of `hold_at_least`, at most
+    /// `max_ttl`. Public for the `redlock` command, which can wait longer than a release does.
     #[doc(hidden)]
     pub async fn spread(&self) {
         tokio::select! {

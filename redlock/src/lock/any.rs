@@ -18,7 +18,8 @@ use crate::protocol::alternatives::alternatives;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
-/// Acquires one of `names` for a request that began at `start`. `label` stands for all of them in errors.
+/// Acquires one of `names` for a request that began at `start`. `label` stands for all of them in
+/// errors.
 pub(super) async fn acquire(
     shared: &Arc<Shared>,
     names: &[String],

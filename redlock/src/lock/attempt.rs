@@ -57,7 +57,8 @@ impl Plan {
         is_only: true,
     };
 
-    /// Returns an attempt of a waiting task. It reserves tokens if its lease can be handed to the tasks behind it.
+    /// Returns an attempt of a waiting task. It reserves tokens if its lease can be handed to the
+    /// tasks behind it.
     pub(super) fn of_waiter(
         options: LockOptions,
         has_followers: bool,
@@ -89,8 +90,8 @@ pub(super) struct Failure {
     pub(super) by_readers: bool,
 }
 
-/// One attempt. If it is dropped before it has won, it sends a release to every node that may hold a key. On each
-/// connection the release follows the acquire.
+/// One attempt. If it is dropped before it has won, it sends a release to every node that may hold
+/// a key. On each connection the release follows the acquire.
 struct Attempt<'a> {
     acquisition: Acquisition<'a>,
     claim: Arc<Claim>,
@@ -271,8 +272,8 @@ impl Attempt<'_> {
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
-    /// Writes back the largest granted `token`, because fewer than a quorum granted exactly this one. Only nodes that
-    /// still hold the claim count.
+    /// Writes back the largest granted `token`, because fewer than a quorum granted exactly this
+    /// one. Only nodes that still hold the claim count.
     async fn write_back(
         &self,
         verdict: &Verdict,

@@ -18,14 +18,15 @@ use crate::shared::Shared;
 
 /// A held lock. Its lease is renewed while the guard lives, and released when it is dropped.
 ///
-/// Dropping the guard sends the release to every node without waiting, and needs no runtime. [`release`](Self::release)
-/// waits for a quorum and returns the result. If a task of this process waits for the same keys with the same ttl, the
-/// lease may be handed over to that task instead, with the next token and without a request. Only the guard of a
+/// Dropping the guard sends the release to every node without waiting, and needs no runtime.
+/// [`release`](Self::release) waits for a quorum and returns the result. If a task of this process
+/// waits for the same keys with the same ttl, the lease may be handed over to that task instead,
+/// with the next token and without a request. Only the guard of a
 /// [`blocking`](crate::LockRequest::blocking) request waits when it is dropped.
 ///
-/// The methods of its [`Lease`] show the fencing token and the validity, and extend the lease. The guard does not protect
-/// work that continues after [`is_valid`](Lease::is_valid) has turned false. Watch [`lost`](Lease::lost), or use
-/// [`run`](crate::LockRequest::run), which does.
+/// The methods of its [`Lease`] show the fencing token and the validity, and extend the lease. The
+/// guard does not protect work that continues after [`is_valid`](Lease::is_valid) has turned false.
+/// Watch [`lost`](Lease::lost), or use [`run`](crate::LockRequest::run), which does.
 ///
 /// A guard cannot be cloned. `guard.clone()` compiles, but gives a [`Lease`], which holds nothing:
 /// the lock is released when the guard is dropped. To share the lock, put the guard into an
@@ -46,8 +47,8 @@ pub struct Guard {
     is_released: bool,
     /// Whether `drop` waits for the release.
     is_blocking: bool,
-    // NOTE: keep this field last, so that it is dropped last. Dropping the last handle of a manager
-    // waits for the release that `drop` has sent.
+    // NOTE: keep this field last, so that it is dropped last. Dropping the last handle of a
+    // manager waits for the release that `drop` has sent.
     shared: Arc<Shared>,
 }
 
@@ -55,7 +56,8 @@ pub struct Guard {
 enum Ending {
     /// The keys stay for the rest of `hold_at_least`.
     Usual,
-    /// The same, and the channel gets a message when the release is decided. It closes if no release is sent.
+    /// The same, and the channel gets a message when the release is decided. It closes if no
+    /// release is sent.
     Awaited(mpsc::Sender<()>),
     /// The keys are deleted despite `hold_at_least`.
     Abandoned,
@@ -79,17 +81,19 @@ impl Guard {
     /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node
     /// timeout. Nodes that have not confirmed by then are told as soon as they respond.
     ///
-    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than `max_ttl`, the release first
-    /// tries to give the key to the nodes that lack it. It tries for one more node timeout, which is too short if a node hangs
-    /// or is far away.
+    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than
+    /// `max_ttl`, the release first tries to give the key to the nodes that lack it. It tries for
+    /// one more node timeout, which is too short if a node hangs or is far away.
     ///
     /// # Errors
     ///
-    /// [`ReleaseError::Expired`] if the lease was lost before. Work that ended in between was not protected.
+    /// [`ReleaseError::Expired`] if the lease was lost before. Work that ended in between was not
+    /// protected.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: if the future is dropped before it has sent the release, the guard is dropped too, and releases.
+    /// Cancel-safe: if the future is dropped before it has sent the release, the guard is dropped
+    /// too, and releases.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -132,7 +136,8 @@ impl Guard {
         }
     }
 
-    /// Frees the name at once, despite `hold_at_least`. For the `redlock` command, if its job has not started.
+    /// Frees the name at once, despite `hold_at_least`. For the `redlock` command, if its job has
+    /// not started.
     #[doc(hidden)]
     pub fn abandon(mut self) {
         let _ = self.end(Ending::Abandoned);
@@ -163,8 +168,8 @@ impl Guard {
         }
     }
 
-    /// Ends the lease. Hands it to the next waiting task if possible. Otherwise sends its release to every node, and
-    /// returns this round. The error is why the lease was over before.
+    /// Ends the lease. Hands it to the next waiting task if possible. Otherwise sends its release
+    /// to every node, and returns this round. The error is why the lease was over before.
     fn end(&mut self, ending: Ending) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;

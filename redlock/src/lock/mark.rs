@@ -13,7 +13,8 @@ use crate::shared::Shared;
 /// How long a mark lasts. A waiting writer asks about once a second, and then sets it anew.
 const LENGTH: Duration = Duration::from_secs(2);
 
-/// While the mark is on a quorum of nodes, new readers wait. It is removed when the writer has the lock or gives up.
+/// While the mark is on a quorum of nodes, new readers wait. It is removed when the writer has the
+/// lock or gives up.
 pub(super) struct Mark<'a> {
     shared: &'a Arc<Shared>,
     claim: Arc<Claim>,
@@ -27,7 +28,8 @@ impl<'a> Mark<'a> {
         }
     }
 
-    /// Sets the mark on every node, for its full length. The mark of another writer stays: it has the same effect.
+    /// Sets the mark on every node, for its full length. The mark of another writer stays: it has
+    /// the same effect.
     pub(super) fn set(&self) {
         if planted("writers-leave-no-mark") {
             return;

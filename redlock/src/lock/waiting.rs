@@ -16,8 +16,8 @@ use crate::protocol::limits::Access;
 use crate::queue::{Tickets, Turn};
 use crate::shared::Shared;
 
-/// Acquires one of `choices` within `wait` from `start`. There is at least one, and all have the same
-/// options. `label` stands for them in errors.
+/// Acquires one of `choices` within `wait` from `start`. There is at least one, and all have the
+/// same options. `label` stands for them in errors.
 pub(super) async fn wait_for_one(
     choices: &[Acquisition<'_>],
     label: &str,
@@ -100,7 +100,8 @@ impl WaitingTask<'_> {
         Err(timed_out(self.shared, label, start, self.obstacle()))
     }
 
-    /// Notes a failed attempt for the choice with this number. Returns its error if no retry can succeed.
+    /// Notes a failed attempt for the choice with this number. Returns its error if no retry can
+    /// succeed.
     fn failed(&mut self, number: usize, failure: Failure) -> Result<(), LockError> {
         tracing::debug!(error = %failure.error, "attempt failed");
         if failure.by_readers {

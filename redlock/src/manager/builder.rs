@@ -20,7 +20,8 @@ use crate::shared::Shared;
 const LEAST_WAIT: Duration = Duration::from_secs(15);
 const AFTER_QUARANTINE: Duration = Duration::from_secs(5);
 
-/// Longer times are cut to this one, because neither Redis nor this process can add them to a clock.
+/// Longer times are cut to this one, because neither Redis nor this process can add them to a
+/// clock.
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// Configures a [`Redlock`]. Connections open with the first lock. No runtime is needed.
@@ -92,8 +93,9 @@ impl Builder {
     /// | the primary that Sentinels name | `redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
     /// | any of them over TLS | `rediss` in place of `redis` | `tls` |
     ///
-    /// A cluster needs [`RestartGuard::Off`]. In user and password, write `/` as `%2F`, `?` as `%3F`, `#` as `%23`, `@`
-    /// as `%40` and `%` as `%25`, and in a parameter `&` as `%26`. No message shows them.
+    /// A cluster needs [`RestartGuard::Off`]. In user and password, write `/` as `%2F`, `?` as
+    /// `%3F`, `#` as `%23`, `@` as `%40` and `%` as `%25`, and in a parameter `&` as `%26`. No
+    /// message shows them.
     #[cfg(feature = "redis")]
     pub fn nodes<I>(mut self, urls: I) -> Self
     where
@@ -120,73 +122,75 @@ impl Builder {
         self
     }
 
-    /// Sets the longest lease of any client of these nodes. No ttl may be longer, and a restarted node does not vote for
-    /// this time. Use the same value in all clients: they only learn of longer ones while nodes know of them. Default:
-    /// 10 s.
+    /// Sets the longest lease of any client of these nodes. No ttl may be longer, and a restarted
+    /// node does not vote for this time. Use the same value in all clients: they only learn of
+    /// longer ones while nodes know of them. Default: 10 s.
     pub fn max_ttl(mut self, max_ttl: Duration) -> Self {
         self.limits.max_ttl = max_ttl;
         self
     }
 
-    /// Sets how long [`lock`](Redlock::lock) waits by default; `None` waits forever. Default: 5 s longer than a restarted
-    /// node does not vote, and at least 15 s.
+    /// Sets how long [`lock`](Redlock::lock) waits by default; `None` waits forever. Default: 5 s
+    /// longer than a restarted node does not vote, and at least 15 s.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
         self.wait = Some(wait.into());
         self
     }
 
-    /// Sets the [`max_hold`](crate::LockRequest::max_hold) of requests that do not set their own. A request lifts the
-    /// limit with `Duration::MAX`. Default: no limit.
+    /// Sets the [`max_hold`](crate::LockRequest::max_hold) of requests that do not set their own. A
+    /// request lifts the limit with `Duration::MAX`. Default: no limit.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.max_hold = Some(max_hold);
         self
     }
 
-    /// Sets how long a round waits for slow nodes. It ends earlier once a quorum has decided. While connections come
-    /// up, at first use and after a break, it may wait two seconds longer.
+    /// Sets how long a round waits for slow nodes. It ends earlier once a quorum has decided. While
+    /// connections come up, at first use and after a break, it may wait two seconds longer.
     ///
-    /// Default: three times as long as the node's latest response took, at least 50 ms and at most 1 s. A timeout that
-    /// is set here is fixed.
+    /// Default: three times as long as the node's latest response took, at least 50 ms and at most
+    /// 1 s. A timeout that is set here is fixed.
     pub fn node_timeout(mut self, timeout: Duration) -> Self {
         self.limits.node_timeout = timeout.min(CENTURY);
         self.limits.longest_node_timeout = self.limits.node_timeout;
         self
     }
 
-    /// Sets the clock drift allowed during a lease, as a fraction of its ttl. 2 ms are added. Default: 0.01.
+    /// Sets the clock drift allowed during a lease, as a fraction of its ttl. 2 ms are added.
+    /// Default: 0.01.
     pub fn drift_factor(mut self, factor: f64) -> Self {
         self.limits.drift_factor = factor;
         self
     }
 
-    /// Sets how long nodes keep the token counter of a name after its last use. Each name takes memory on each node
-    /// for this time. Without its counter, tokens still grow if the clocks of the clients differ by less than the time since
-    /// the last lease. No `max_ttl` may be longer.
+    /// Sets how long nodes keep the token counter of a name after its last use. Each name takes
+    /// memory on each node for this time. Without its counter, tokens still grow if the clocks of
+    /// the clients differ by less than the time since the last lease. No `max_ttl` may be longer.
     ///
-    /// By default a counter lives for about a minute, and then the node's [floor](crate::safety) stands in for it. Where that
-    /// is not possible, as on a cluster, it lives for 24 hours. [`Redlock::preflight`] names such nodes.
+    /// By default a counter lives for about a minute, and then the node's [floor](crate::safety)
+    /// stands in for it. Where that is not possible, as on a cluster, it lives for 24 hours.
+    /// [`Redlock::preflight`] names such nodes.
     pub fn remember_tokens(mut self, time: Duration) -> Self {
         self.limits.remember = Some(time.min(CENTURY));
         self
     }
 
-    /// Sets the prefix that turns a resource name into its key. Redlock clients in other languages use `""` (the
-    /// default) or `"redlock:"`.
+    /// Sets the prefix that turns a resource name into its key. Redlock clients in other languages
+    /// use `""` (the default) or `"redlock:"`.
     pub fn key_prefix(mut self, prefix: impl Into<String>) -> Self {
         self.key_prefix = prefix.into();
         self
     }
 
-    /// Sets the readable start of every lock value, shown by [`inspect`](Redlock::inspect). A request can have
-    /// [its own](crate::LockRequest::owner). Default: `host:pid`.
+    /// Sets the readable start of every lock value, shown by [`inspect`](Redlock::inspect). A
+    /// request can have [its own](crate::LockRequest::owner). Default: `host:pid`.
     pub fn owner(mut self, owner: impl Into<String>) -> Self {
         self.owner = Some(owner.into());
         self
     }
 
-    /// Sets how long a restarted node does not vote, so that it cannot grant a lock whose holder it has forgotten.
-    /// While this leaves no quorum, `lock` waits, and the error of `try_lock` says how long it lasts. Default:
-    /// [`RestartGuard::MaxTtl`].
+    /// Sets how long a restarted node does not vote, so that it cannot grant a lock whose holder it
+    /// has forgotten. While this leaves no quorum, `lock` waits, and the error of `try_lock` says
+    /// how long it lasts. Default: [`RestartGuard::MaxTtl`].
     pub fn restart_guard(mut self, guard: RestartGuard) -> Self {
         self.restart_guard = guard;
         self
@@ -200,15 +204,17 @@ impl Builder {
         self
     }
 
-    /// Derives all random choices and the time of day from `seed`, so that a simulation on a paused clock replays.
-    /// Managers with the same seed use the same owner values: never use this with real nodes.
+    /// Derives all random choices and the time of day from `seed`, so that a simulation on a paused
+    /// clock replays. Managers with the same seed use the same owner values: never use this with
+    /// real nodes.
     #[cfg(feature = "sim")]
     pub fn simulation(mut self, seed: u64) -> Self {
         self.seed = Some(seed);
         self
     }
 
-    /// Sets how many seconds this manager's clock is ahead of the nodes' clocks in a [simulation](Self::simulation).
+    /// Sets how many seconds this manager's clock is ahead of the nodes' clocks in a
+    /// [simulation](Self::simulation).
     #[cfg(feature = "sim")]
     #[doc(hidden)]
     pub fn wrong_clock(mut self, seconds_ahead: i64) -> Self {

@@ -1,4 +1,5 @@
-//! Finds the nodes that may evict locks. This is for the `redlock` command, so it is hidden and may change.
+//! Finds the nodes that may evict locks. This is for the `redlock` command, so it is hidden and may
+//! change.
 
 use std::time::Duration;
 

@@ -40,8 +40,9 @@ pub enum NodeState {
     /// A key is held. Of several keys, this is the first held one.
     #[non_exhaustive]
     Held {
-        /// The holder's value. This crate's values start with the owner label; other clients may write any bytes. The
-        /// value of a shared lock is `redlock:shared`, with a line for each reader.
+        /// The holder's value. This crate's values start with the owner label; other clients may
+        /// write any bytes. The value of a shared lock is `redlock:shared`, with a line for each
+        /// reader.
         value: Vec<u8>,
         /// The key's remaining time to live; `None` if it never expires.
         remaining: Option<Duration>,
@@ -51,8 +52,8 @@ pub enum NodeState {
 }
 
 impl Inspection {
-    /// Returns the holder: the [owner](crate::Builder::owner) of the value that is on a quorum of nodes, or the value
-    /// itself if another kind of client has set it.
+    /// Returns the holder: the [owner](crate::Builder::owner) of the value that is on a quorum of
+    /// nodes, or the value itself if another kind of client has set it.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -164,7 +165,8 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     ///
-    /// A node that fails is listed with its error. An invalid resource is an error of every node, without I/O.
+    /// A node that fails is listed with its error. An invalid resource is an error of every node,
+    /// without I/O.
     pub async fn inspect(&self, resource: impl Into<Resource>) -> Inspection {
         let nodes = &self.shared.nodes;
         let keys = match resource.into().keys(&self.shared.prefix) {

@@ -42,8 +42,9 @@ pub struct NodePreflight {
     /// Whether the user may lock only some of the names behind the
     /// [key prefix](crate::Builder::key_prefix). No lock could be tried then.
     pub restricts_names: bool,
-    /// Why the node keeps the counter of each name for 24 hours, and not for a minute. `None` if the manager has
-    /// [`remember_tokens`](crate::Builder::remember_tokens). This is no warning, because it matters only with many names.
+    /// Why the node keeps the counter of each name for 24 hours, and not for a minute. `None` if
+    /// the manager has [`remember_tokens`](crate::Builder::remember_tokens). This is no warning,
+    /// because it matters only with many names.
     pub long_counters: Option<String>,
     #[doc(hidden)]
     #[deprecated(note = "use `ineligible`")]
@@ -76,10 +77,10 @@ impl Preflight {
 }
 
 impl Redlock {
-    /// Checks every node: role, version, run_id, persistence, eviction, memory and clock. Then tries
-    /// a lock with a short-lived key, which shows missing permissions and notices, shards of a
-    /// cluster, and nodes that exceed the node timeout. Behind Sentinels, it checks the conditions of the
-    /// [promise across a failover](crate::safety). The warnings say what to fix.
+    /// Checks every node: role, version, run_id, persistence, eviction, memory and clock. Then
+    /// tries a lock with a short-lived key, which shows missing permissions and notices, shards of
+    /// a cluster, and nodes that exceed the node timeout. Behind Sentinels, it checks the
+    /// conditions of the [promise across a failover](crate::safety). The warnings say what to fix.
     ///
     /// Waits for connections to come up, at most two seconds longer than the node timeout. A slow
     /// node adds a few node timeouts.
@@ -237,7 +238,8 @@ fn long_counters_note(reason: LongCounters) -> String {
 }
 
 impl fmt::Display for Preflight {
-    /// Writes one line per node, then the warnings and notes, then the problems that this check cannot detect.
+    /// Writes one line per node, then the warnings and notes, then the problems that this check
+    /// cannot detect.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for node in &self.nodes {
             writeln!(f, "{node}")?;

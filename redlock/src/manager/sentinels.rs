@@ -1,5 +1,5 @@
-//! Finds the nodes that go on without a majority of their Sentinels. This is for the `redlock` command, so it is hidden and may
-//! change.
+//! Finds the nodes that go on without a majority of their Sentinels. This is for the `redlock`
+//! command, so it is hidden and may change.
 
 use super::Redlock;
 use crate::node::NO_MAJORITY;

@@ -1,15 +1,21 @@
-//! The handle of a node's connection. It keeps requests in order, bounds their number, and never blocks the caller.
+//! The handle of a node's connection. It keeps requests in order, bounds their number, and never
+//! blocks the caller.
 //!
-//! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the [`State`].
+//! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the
+//! [`State`].
 //!
 //! # The way of a request
 //!
-//! 1. [`Connection::send`] takes a slot in the [backlog], and puts the request into the channel as a [`Pending`].
-//! 2. The [worker] connects, by [attempts] with a time limit. Requests wait in its [inbox], or fail at once during an outage.
-//! 3. The [exchange] of an open connection checks that the node may apply the request. It sends all ready requests as one
-//!    *call* over the [transport], without waiting for earlier [calls]. On a cluster, the requests for one hash tag wait in one
-//!    of the [lanes], which has one open call at a time.
-//! 4. The exchange gives the response to the caller. Behind Sentinels, it first waits until they confirm the server.
+//! 1. [`Connection::send`] takes a slot in the [backlog], and puts the request into the channel as
+//!    a [`Pending`].
+//! 2. The [worker] connects, by [attempts] with a time limit. Requests wait in its [inbox], or fail
+//!    at once during an outage.
+//! 3. The [exchange] of an open connection checks that the node may apply the request. It sends all
+//!    ready requests as one *call* over the [transport], without waiting for earlier [calls]. On a
+//!    cluster, the requests for one hash tag wait in one of the [lanes], which has one open call at
+//!    a time.
+//! 4. The exchange gives the response to the caller. Behind Sentinels, it first waits until they
+//!    confirm the server.
 //!
 //! | if a call | its requests |
 //! |---|---|
@@ -18,18 +24,20 @@
 //! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired |
 //! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
 //!
-//! A request that is sent again may have run already. So an acquire is then preceded by its own release, the *undo*.
+//! A request that is sent again may have run already. So an acquire is then preceded by its own
+//! release, the *undo*.
 //!
 //! # Invariants
 //!
 //! - Each request gets exactly one response, and then leaves the backlog.
-//! - No key outlives its release. An acquire never runs after its release, and a failed release is sent again.
-//! - No earlier release deletes a key whose grant was reported. So an undo is never postponed, and neither is the release
-//!   with which a writer refreshes its mark.
+//! - No key outlives its release. An acquire never runs after its release, and a failed release is
+//!   sent again.
+//! - No earlier release deletes a key whose grant was reported. So an undo is never postponed, and
+//!   neither is the release with which a writer refreshes its mark.
 //! - An acquire does not find the key of an earlier release, unless that release has failed.
 //!
-//! A call that a cluster runs after the client has given up on it can leave a key until its ttl ends. `tests/seeded.rs` checks
-//! the invariants under random faults.
+//! A call that a cluster runs after the client has given up on it can leave a key until its ttl
+//! ends. `tests/seeded.rs` checks the invariants under random faults.
 
 mod attempts;
 mod backlog;
@@ -104,7 +112,8 @@ struct Known {
     response_time: Duration,
     /// Whether release notices worked on the last connection.
     publishes: bool,
-    /// Whether the server divides its keys into slots. It rejects a call with keys of several slots.
+    /// Whether the server divides its keys into slots. It rejects a call with keys of several
+    /// slots.
     has_slots: bool,
     /// Why there is no connection, if the last attempt failed.
     outage: Option<NodeError>,
@@ -214,7 +223,8 @@ impl<S: Session + 'static> Connection<S> {
         self.sender.lock().is_none() || is_free && self.status().connection == ConnectionState::Up
     }
 
-    /// Sends `pending` to the worker, and starts one if there is none: a worker ends with its runtime.
+    /// Sends `pending` to the worker, and starts one if there is none: a worker ends with its
+    /// runtime.
     fn push(&self, pending: Pending) {
         let mut sender = self.sender.lock();
         let pending = match &*sender {
@@ -270,8 +280,8 @@ impl State {
         self.informed(info);
     }
 
-    /// Notes the `INFO` of the connected server. Logs each of its problems once, and the end of an outage once the node
-    /// votes again.
+    /// Notes the `INFO` of the connected server. Logs each of its problems once, and the end of an
+    /// outage once the node votes again.
     fn informed(&self, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.eligibility.update(&self.name, info);

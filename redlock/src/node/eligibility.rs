@@ -1,4 +1,5 @@
-//! Decides which requests a node may apply, and whether its counters may be short, by what its server reports.
+//! Decides which requests a node may apply, and whether its counters may be short, by what its
+//! server reports.
 //!
 //! Real and simulated nodes share it, so a simulation runs the rules that real nodes keep.
 
@@ -85,7 +86,8 @@ impl Eligibility {
         self.short_counters()?.err()
     }
 
-    /// Returns the time for the high-water mark, or why there is none. `None` if no manager wants short counters.
+    /// Returns the time for the high-water mark, or why there is none. `None` if no manager wants
+    /// short counters.
     fn short_counters(&self) -> Option<Result<u64, LongCounters>> {
         let peers = self.peers.as_ref()?;
         if peers.limits.remember.is_some() {
@@ -98,8 +100,8 @@ impl Eligibility {
         })
     }
 
-    /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A fresh promotion counts like a
-    /// fresh start.
+    /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A
+    /// fresh promotion counts like a fresh start.
     pub(crate) fn follow(&mut self, name: &str, primary: Primary, info: Option<&NodeInfo>) {
         let now = self.clock.now();
         let age = primary.age;
@@ -132,8 +134,8 @@ impl Eligibility {
         }
     }
 
-    /// Updates the state with the `INFO` of the node called `name`. Without one, restarts and changes of role cannot be
-    /// recognised, and the node votes.
+    /// Updates the state with the `INFO` of the node called `name`. Without one, restarts and
+    /// changes of role cannot be recognised, and the node votes.
     pub(crate) fn update(&mut self, name: &str, info: Option<&NodeInfo>) {
         let time = info.and_then(|info| info.unix_micros);
         self.time = time.map(|time| NodeTime::new(time, self.clients_clock()));
@@ -188,7 +190,8 @@ impl Eligibility {
         problems
     }
 
-    /// How long the node is still in quarantine. Zero if only the next `INFO` is missing; `None` if it is not.
+    /// How long the node is still in quarantine. Zero if only the next `INFO` is missing; `None` if
+    /// it is not.
     pub(crate) fn quarantined(&self) -> Option<Duration> {
         let now = self.quarantine.is_on().then(|| self.clock.now())?;
         self.quarantine.remaining(now)
@@ -213,9 +216,10 @@ impl Eligibility {
 
     /// Why the node called `name` may not apply `request`, if it may not.
     ///
-    /// A node in quarantine may extend leases, and get back those that outlast its quarantine, which the lease checks. It may not
-    /// grant new ones. Of two names for one server, the first one that reached it goes on extending
-    /// leases: it may have granted them before the second one was known.
+    /// A node in quarantine may extend leases, and get back those that outlast its quarantine,
+    /// which the lease checks. It may not grant new ones. Of two names for one server, the first
+    /// one that reached it goes on extending leases: it may have granted them before the second one
+    /// was known.
     pub(crate) fn rejection(&self, name: &str, request: &Request) -> Option<NodeError> {
         match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
@@ -232,8 +236,8 @@ impl Eligibility {
         }
     }
 
-    /// Whether another client may still count a grant of the former primary. A renewal on the new one would then keep a lease
-    /// alive whose key has expired on the former one.
+    /// Whether another client may still count a grant of the former primary. A renewal on the new
+    /// one would then keep a lease alive whose key has expired on the former one.
     fn old_primary_may_grant(&self) -> bool {
         let following = self.following.as_ref();
         let Some(following) =

@@ -1,4 +1,5 @@
-//! The client's part of a node's floor, the one number that stands in for all counters that have expired.
+//! The client's part of a node's floor, the one number that stands in for all counters that have
+//! expired.
 //!
 //! The node's part is in `lock.lua`. "Why a counter can expire" in [`crate::safety`] has the rules.
 
@@ -8,11 +9,13 @@ use std::time::Duration;
 use crate::clock::{Clock, Moment};
 use crate::failpoint::planted;
 
-/// How far a client's clock may be ahead of the node's, if the client is to raise the high-water mark.
+/// How far a client's clock may be ahead of the node's, if the client is to raise the high-water
+/// mark.
 const MOST_LEAD: Duration = Duration::from_secs(5);
 
-/// The mark rises in steps of this many microseconds, so that most calls of a busy client need not write it. A larger step would
-/// cost write-backs: when the floor rises, it is ahead of the proposals for up to one step.
+/// The mark rises in steps of this many microseconds, so that most calls of a busy client need not
+/// write it. A larger step would cost write-backs: when the floor rises, it is ahead of the
+/// proposals for up to one step.
 const STEP: u64 = 5_000;
 
 /// Why a node keeps long counters for a client with default settings.
@@ -47,7 +50,8 @@ impl fmt::Display for LongCounters {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeTime {
     unix_micros: u64,
-    /// A moment after the response arrived, so the node's clock is never taken for later than it is.
+    /// A moment after the response arrived, so the node's clock is never taken for later than it
+    /// is.
     read_at: Moment,
 }
 
@@ -60,9 +64,11 @@ impl NodeTime {
         }
     }
 
-    /// Returns the time of day by `clock` as a high-water mark, unless it is too far ahead of the node's.
+    /// Returns the time of day by `clock` as a high-water mark, unless it is too far ahead of the
+    /// node's.
     ///
-    /// The node's time is carried forward on the clock of the leases. So a jump of the client's wall clock shows at once.
+    /// The node's time is carried forward on the clock of the leases. So a jump of the client's
+    /// wall clock shows at once.
     pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCounters> {
         let latest =
             Duration::from_micros(self.unix_micros) + clock.now().since(self.read_at) + MOST_LEAD;

@@ -2,7 +2,8 @@ use std::time::Duration;
 
 use crate::protocol::restart::Start;
 
-/// A larger clock difference is a problem. A restarted node stays in quarantine longer by twice the difference.
+/// A larger clock difference is a problem. A restarted node stays in quarantine longer by twice the
+/// difference.
 const CLOCK_DIFFERENCE_MS: u64 = 1_000;
 
 /// From this share of `maxmemory` on, in percent, the memory of a server is a problem.
@@ -16,8 +17,8 @@ pub(crate) const UNVERIFIED: &str =
 pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO: restarts \
     cannot be recognised, and you must check yourself that maxmemory-policy is noeviction";
 
-/// What a server reports about itself. A field is `None` if the server does not tell: Redis-compatible services leave
-/// some out.
+/// What a server reports about itself. A field is `None` if the server does not tell:
+/// Redis-compatible services leave some out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeInfo {
@@ -29,9 +30,11 @@ pub struct NodeInfo {
     pub role: Role,
     /// Whether the server is part of a Redis Cluster.
     pub cluster: bool,
-    /// Whole seconds since the server's start, by its wall clock; negative if that clock was set back.
+    /// Whole seconds since the server's start, by its wall clock; negative if that clock was set
+    /// back.
     pub uptime_seconds: Option<i64>,
-    /// Whether the append-only file (AOF) is on. Without it a server may forget locks when it stops.
+    /// Whether the append-only file (AOF) is on. Without it a server may forget locks when it
+    /// stops.
     pub append_only: bool,
     /// The `maxmemory-policy`. Any other than `noeviction` can drop locks.
     pub eviction: Option<String>,
@@ -39,10 +42,11 @@ pub struct NodeInfo {
     pub used_memory: Option<u64>,
     /// The `maxmemory` in bytes, if one is set. A full server grants no new locks.
     pub max_memory: Option<u64>,
-    /// How many milliseconds the server's wall clock is ahead of the client's; negative if it is behind.
+    /// How many milliseconds the server's wall clock is ahead of the client's; negative if it is
+    /// behind.
     pub clock_ahead_ms: Option<i64>,
-    /// The longest `max_ttl` that clients have told the server; zero if none has. `None` if the user may not use the key
-    /// `redlock:max_ttl`.
+    /// The longest `max_ttl` that clients have told the server; zero if none has. `None` if the
+    /// user may not use the key `redlock:max_ttl`.
     pub max_ttl: Option<Duration>,
     /// The server's time of day, in microseconds since 1970.
     pub(crate) unix_micros: Option<u64>,
@@ -71,8 +75,8 @@ impl NodeInfo {
         }
     }
 
-    /// Returns what an operator should change. `info` is `None` if the user may not run `INFO`, and `max_ttl` is the
-    /// client's own.
+    /// Returns what an operator should change. `info` is `None` if the user may not run `INFO`, and
+    /// `max_ttl` is the client's own.
     pub(crate) fn problems(info: Option<&Self>, max_ttl: Duration) -> Vec<String> {
         let Some(info) = info else {
             return vec![

@@ -14,7 +14,8 @@ use crate::node::NodeInfo;
 use crate::protocol::limits::Limits;
 use crate::protocol::restart::RestartGuard;
 
-/// The nodes of one manager: which server each of them is, and how long a restarted one does not vote.
+/// The nodes of one manager: which server each of them is, and how long a restarted one does not
+/// vote.
 #[derive(Clone, Debug)]
 pub struct Peers {
     pub(super) limits: Limits,
@@ -75,8 +76,8 @@ impl Peers {
         }
     }
 
-    /// How long a node does not vote after its start, by the longest lease of which any node has told. `None` if the
-    /// restart guard is off.
+    /// How long a node does not vote after its start, by the longest lease of which any node has
+    /// told. `None` if the restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
         let told = self.longer_max_ttl().unwrap_or_default();
         self.limits.quarantine(self.guard, told)

@@ -1,5 +1,5 @@
-//! What a connection knows of a server that Sentinels have named. safety.md has the rules, under "A failover behind
-//! Sentinels".
+//! What a connection knows of a server that Sentinels have named. safety.md has the rules, under "A
+//! failover behind Sentinels".
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use tokio::sync::watch;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
 
-/// How long a confirmation lasts, counted from its question. The restart guard has this much time to spare.
+/// How long a confirmation lasts, counted from its question. The restart guard has this much time
+/// to spare.
 pub(crate) const CONFIRMATION: Duration = Duration::from_secs(1);
 
 /// The start of the warning that the client goes on without a majority.
@@ -19,7 +20,8 @@ pub(crate) const NO_MAJORITY: &str = "no majority of the Sentinels confirms the 
 pub(crate) struct Primary {
     /// The addresses by which the Sentinels name the server.
     pub(crate) addresses: Vec<String>,
-    /// For how long the Sentinels had named the server when the client connected. `None` if they do not tell.
+    /// For how long the Sentinels had named the server when the client connected. `None` if they
+    /// do not tell.
     pub(crate) age: Option<Duration>,
     pub(crate) standing: watch::Receiver<Standing>,
 }
@@ -49,12 +51,14 @@ impl Primary {
         self.standing.borrow().confirms(clock.now())
     }
 
-    /// Waits until a response counts that has arrived by `arrival`. Fails if the Sentinels name another server.
+    /// Waits until a response counts that has arrived by `arrival`. Fails if the Sentinels name
+    /// another server.
     pub(crate) async fn confirmation(&mut self, arrival: Moment) -> Result<(), NodeError> {
         self.wait_for(|standing| standing.confirms(arrival)).await
     }
 
-    /// Waits until the Sentinels name another server, and returns the error of the connection. Cancel-safe.
+    /// Waits until the Sentinels name another server, and returns the error of the connection.
+    /// Cancel-safe.
     pub(crate) async fn replaced(&mut self) -> NodeError {
         loop {
             if let Err(error) = self.wait_for(|_| false).await {

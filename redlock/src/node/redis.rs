@@ -52,18 +52,20 @@ use crate::rng::Rng;
 
 /// A lock node that is a Redis server, a whole Redis Cluster, or the primary that Sentinels name.
 ///
-/// The node connects at its first use, and sends all requests in order over one connection. After a break it
-/// reconnects, with growing pauses. While the server cannot be reached, requests fail at once. It needs Redis 6.2 or
-/// Valkey, and a user with the permissions that [`crate::operating`] lists under "Passwords and permissions".
+/// The node connects at its first use, and sends all requests in order over one connection. After a
+/// break it reconnects, with growing pauses. While the server cannot be reached, requests fail at
+/// once. It needs Redis 6.2 or Valkey, and a user with the permissions that [`crate::operating`]
+/// lists under "Passwords and permissions".
 ///
-/// With a key prefix, the prefix and `~redlock:*` can replace `~*`. Without `+info` locks work, but restarts are not
-/// recognised: the node logs a warning, and a restarted server votes at once. A Redis Cluster of one shard works like a
-/// plain server, but the names of one lock need a common hash tag there.
+/// With a key prefix, the prefix and `~redlock:*` can replace `~*`. Without `+info` locks work, but
+/// restarts are not recognised: the node logs a warning, and a restarted server votes at once. A
+/// Redis Cluster of one shard works like a plain server, but the names of one lock need a common
+/// hash tag there.
 ///
 /// # Programs that use Redis already
 ///
-/// The node needs a connection of its own, because a pool or a `ConnectionManager` hides restarts of the server. So share
-/// the [`Client`], which has the address and the settings:
+/// The node needs a connection of its own, because a pool or a `ConnectionManager` hides restarts
+/// of the server. So share the [`Client`], which has the address and the settings:
 ///
 /// ```
 /// use redlock::redis::Client;
@@ -136,8 +138,8 @@ impl RedisNode {
         Self::by_url(url, dialer)
     }
 
-    /// Returns a node by a client of the redis crate, for settings that no URL has. The node turns on
-    /// `TCP_NODELAY`, and keep-alive probes unless the client has its own.
+    /// Returns a node by a client of the redis crate, for settings that no URL has. The node turns
+    /// on `TCP_NODELAY`, and keep-alive probes unless the client has its own.
     #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
         Self::at(client.get_connection_info().clone(), Dialer::new())
@@ -190,12 +192,12 @@ impl RedisNode {
         })
     }
 
-    /// Returns a node whose client is made anew before each connection, for example with a password that rotates.
-    /// `find` may block. At most four calls of it run at a time. For Sentinel, use a `redis+sentinel://` URL, which is
-    /// safe across a failover.
+    /// Returns a node whose client is made anew before each connection, for example with a password
+    /// that rotates. `find` may block. At most four calls of it run at a time. For Sentinel, use a
+    /// `redis+sentinel://` URL, which is safe across a failover.
     ///
-    /// Behind a factory, a failover can lose locks that the new master has not received, and no guard detects that in time; see
-    /// [`safety`](crate::safety).
+    /// Behind a factory, a failover can lose locks that the new master has not received, and no
+    /// guard detects that in time; see [`safety`](crate::safety).
     pub fn from_client_factory<F, R>(name: impl Into<String>, find: F) -> Self
     where
         F: Fn() -> R + Send + Sync + 'static,
@@ -217,11 +219,13 @@ impl RedisNode {
         )
     }
 
-    /// Returns a node that is a whole Redis Cluster, for settings that a `redis+cluster://` URL does not have.
+    /// Returns a node that is a whole Redis Cluster, for settings that a `redis+cluster://` URL
+    /// does not have.
     ///
     /// The connection must send each command to the right server
-    /// (`redis::cluster_async::ClusterConnection`), and must not retry (`ClusterClientBuilder::retries(0)`).
-    /// Restarts are not noticed, so the restart guard must be off.
+    /// (`redis::cluster_async::ClusterConnection`), and must not retry
+    /// (`ClusterClientBuilder::retries(0)`). Restarts are not noticed, so the restart guard must be
+    /// off.
     ///
     /// The cluster rejects names whose counter would be in another slot (a stray brace: `a}b`,
     /// `{}x`), and several names without a common hash tag.
@@ -271,7 +275,8 @@ impl RedisNode {
         Some(self.url_warning.as_ref()?.first()?)
     }
 
-    /// Sends `command` over a connection of its own, without a time limit. For the `redlock` command.
+    /// Sends `command` over a connection of its own, without a time limit. For the `redlock`
+    /// command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
         let session = self.connection.open_another().await?;

@@ -8,13 +8,14 @@ use crate::node::NodeInfo;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Claim;
 
-/// A request to a node. Claims can be [shared](Claim::is_shared): then any number of them hold a key together.
+/// A request to a node. Claims can be [shared](Claim::is_shared): then any number of them hold a
+/// key together.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
-    /// Set every key of the claim to its value for `ttl`, or none if one of them exists. Raise their counters to one
-    /// number, at least `proposal` and at least `span` above each counter. This number is the top of a range of tokens
-    /// that no other client gets.
+    /// Set every key of the claim to its value for `ttl`, or none if one of them exists. Raise
+    /// their counters to one number, at least `proposal` and at least `span` above each counter.
+    /// This number is the top of a range of tokens that no other client gets.
     Acquire {
         /// Keys and value.
         claim: Arc<Claim>,
@@ -32,7 +33,8 @@ pub enum Request {
         /// The token to record.
         token: FencingToken,
     },
-    /// If every key holds the claim's value, extend each to at least `ttl` from now, and keep its counter.
+    /// If every key holds the claim's value, extend each to at least `ttl` from now, and keep its
+    /// counter.
     Extend {
         /// Keys and value.
         claim: Arc<Claim>,
@@ -41,8 +43,8 @@ pub enum Request {
         /// The lease's token, to restore a counter that is gone.
         token: FencingToken,
     },
-    /// If every key is free or holds the claim's value, set the free ones for `ttl`, and raise the counters to at least
-    /// `token`. All or none.
+    /// If every key is free or holds the claim's value, set the free ones for `ttl`, and raise the
+    /// counters to at least `token`. All or none.
     Heal {
         /// Keys and value.
         claim: Arc<Claim>,
@@ -57,7 +59,8 @@ pub enum Request {
         claim: Arc<Claim>,
         /// Whether to notify subscribers. Not needed if the lock was never won.
         notify: bool,
-        /// Zero to delete the keys. Otherwise they expire after this time, or with their ttl if that is sooner.
+        /// Zero to delete the keys. Otherwise they expire after this time, or with their ttl if
+        /// that is sooner.
         keep: Duration,
         /// How long the keys can live. A release that was not delivered is retried for this time.
         ttl: Duration,
@@ -69,7 +72,8 @@ pub enum Request {
     },
     /// Return what the server is.
     Info {
-        /// The client's own `max_ttl`. The node records the longest one, for clients that see it restarted.
+        /// The client's own `max_ttl`. The node records the longest one, for clients that see it
+        /// restarted.
         max_ttl: Option<Duration>,
     },
 }
@@ -96,7 +100,8 @@ pub enum Reply {
     NotHeld,
     /// To release: every key held the claim's value, and is gone or about to expire.
     Released {
-        /// How many other processes subscribe to releases of a key on this node. Of several keys, the largest number.
+        /// How many other processes subscribe to releases of a key on this node. Of several keys,
+        /// the largest number.
         listeners: usize,
     },
     /// To inspect: one state per key, in the order of the request.
@@ -112,7 +117,8 @@ pub enum KeyState {
     Free,
     /// A client holds it.
     Held {
-        /// The holder's value. This crate's values start with the owner label; other clients may write any bytes.
+        /// The holder's value. This crate's values start with the owner label; other clients may
+        /// write any bytes.
         value: Vec<u8>,
         /// The key's remaining time to live; `None` if it never expires.
         remaining: Option<Duration>,
@@ -121,8 +127,8 @@ pub enum KeyState {
 
 impl Request {
     /// Returns the request that sets the keys of `claim` for `ttl` without making them a lease. It
-    /// touches no counter, and also reaches a node that does not vote yet. For the node it is a heal
-    /// with token zero.
+    /// touches no counter, and also reaches a node that does not vote yet. For the node it is a
+    /// heal with token zero.
     pub(crate) fn mark(claim: &Arc<Claim>, ttl: Duration) -> Self {
         Self::Heal {
             claim: Arc::clone(claim),
@@ -131,7 +137,8 @@ impl Request {
         }
     }
 
-    /// Returns the requests that give a [mark](Self::mark) its full `ttl` again: a release, and the mark.
+    /// Returns the requests that give a [mark](Self::mark) its full `ttl` again: a release, and the
+    /// mark.
     pub(crate) fn refresh_mark(claim: &Arc<Claim>, ttl: Duration) -> [Self; 2] {
         let release = Self::Release {
             claim: Arc::clone(claim),
@@ -147,8 +154,8 @@ impl Request {
         [release, Self::mark(claim, ttl)]
     }
 
-    /// Returns the request that asks whether the keys hold `claim`, without prolonging them. For the node it is an
-    /// extension by no time.
+    /// Returns the request that asks whether the keys hold `claim`, without prolonging them. For
+    /// the node it is an extension by no time.
     pub(crate) fn check(claim: &Arc<Claim>, token: FencingToken) -> Self {
         Self::Extend {
             claim: Arc::clone(claim),

@@ -80,6 +80,6 @@ impl fmt::Debug for Responder {
     }
 }
 
-/// Receives the release notices of one node: the value of each lock that was released. `None` says that the subscription
-/// has started, so an earlier release may have been missed.
+/// Receives the release notices of one node: the value of each lock that was released. `None` says
+/// that the subscription has started, so an earlier release may have been missed.
 pub type Subscriber = Arc<dyn Fn(Option<&[u8]>) + Send + Sync>;

@@ -1,7 +1,7 @@
 //! A lock node in this process: for simulation, and for demos with nothing installed.
 //!
-//! It follows the rules of the Lua scripts in tokio's time, so that paused tests decide when keys expire. The
-//! conformance suite checks this, also against a real server.
+//! It follows the rules of the Lua scripts in tokio's time, so that paused tests decide when keys
+//! expire. The conformance suite checks this, also against a real server.
 
 mod counters;
 mod network;
@@ -126,8 +126,8 @@ impl SimNode {
         self.server.lock().set_clock_rate(rate);
     }
 
-    /// Sets how many seconds the node's wall clock is ahead of its clients'. The node tells its uptime by this clock. Keys
-    /// end by the other one.
+    /// Sets how many seconds the node's wall clock is ahead of its clients'. The node tells its
+    /// uptime by this clock. Keys end by the other one.
     pub fn set_wall_clock(&self, seconds_ahead: i64) {
         self.server.lock().ahead = seconds_ahead;
     }
@@ -177,8 +177,8 @@ impl SimNode {
 }
 
 impl SimLink {
-    /// Replaces the network. Messages in transit keep their delay. Has no effect on a handle that was not made by
-    /// [`SimNode::over`].
+    /// Replaces the network. Messages in transit keep their delay. Has no effect on a handle that
+    /// was not made by [`SimNode::over`].
     pub fn set(&self, network: SimNetwork) {
         if let Route::Network(_, transport) = &*self.route {
             transport.set_network(network);

@@ -17,7 +17,8 @@ use crate::protocol::resource::{Claim, owner_value};
 
 const TTL: Duration = Duration::from_secs(30);
 const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
-/// A token far ahead of the time of day. A smaller one may be below the floor of a server that other clients use.
+/// A token far ahead of the time of day. A smaller one may be below the floor of a server that
+/// other clients use.
 const AHEAD: FencingToken = FencingToken::new(1 << 52).unwrap();
 
 /// Checks every rule of the [`Node`] contract that can be seen from one process.

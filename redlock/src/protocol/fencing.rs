@@ -1,8 +1,9 @@
 //! Fencing tokens from independent counters: arithmetic and one decision, no I/O.
 //!
-//! The largest of per-node counters alone does *not* grow: the next quorum may miss the node that has it. So the
-//! winner of a lock makes sure that a quorum of nodes has recorded its token while they still hold its lock. Any later
-//! quorum shares a node with that one, and this node grants a larger token.
+//! The largest of per-node counters alone does *not* grow: the next quorum may miss the node that
+//! has it. So the winner of a lock makes sure that a quorum of nodes has recorded its token while
+//! they still hold its lock. Any later quorum shares a node with that one, and this node grants a
+//! larger token.
 
 use std::fmt;
 use std::time::Duration;
@@ -104,8 +105,9 @@ pub struct InvalidToken {
     pub number: i64,
 }
 
-/// Returns the token that a node grants when its counter is at `counter`: the top of `span` tokens that are larger than
-/// all granted before, and at least `proposal`. `None` if no such token is left.
+/// Returns the token that a node grants when its counter is at `counter`: the top of `span` tokens
+/// that are larger than all granted before, and at least `proposal`. `None` if no such token is
+/// left.
 pub fn granted(
     counter: Option<FencingToken>,
     proposal: FencingToken,
@@ -141,22 +143,24 @@ impl Settlement {
         })
     }
 
-    /// Whether the token must be written back before it may be used: fewer than a quorum of nodes have recorded it.
+    /// Whether the token must be written back before it may be used: fewer than a quorum of nodes
+    /// have recorded it.
     pub fn needs_write_back(&self, quorum: usize) -> bool {
         self.recorded < quorum
     }
 }
 
-/// How many tokens a lock reserves while other tasks of its process wait: enough that few hand-overs need the nodes.
-/// Not more, because proposals follow the time of day in microseconds, and tokens must not run ahead of it.
+/// How many tokens a lock reserves while other tasks of its process wait: enough that few
+/// hand-overs need the nodes. Not more, because proposals follow the time of day in microseconds,
+/// and tokens must not run ahead of it.
 const RANGE: u32 = 256;
 
-/// How long a process hands a lock from task to task if no other process is known to wait. Another process may have
-/// come since, unnoticed.
+/// How long a process hands a lock from task to task if no other process is known to wait. Another
+/// process may have come since, unnoticed.
 const KEEP_ALONE: Duration = Duration::from_millis(100);
 
-/// The same if other processes wait: enough for a few short critical sections, so that changing the process does not
-/// cost more than the work.
+/// The same if other processes wait: enough for a few short critical sections, so that changing the
+/// process does not cost more than the work.
 const KEEP_CONTENDED: Duration = Duration::from_millis(20);
 
 /// The tokens that a lock reserved, for the leases that follow in the same process.
@@ -225,8 +229,9 @@ pub(crate) fn companion(kind: &str, key: &str) -> String {
     }
 }
 
-/// Returns the part of `key` that Redis Cluster hashes in place of the whole key: what is between its first `{` and the next
-/// `}`, unless that is empty (<https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>).
+/// Returns the part of `key` that Redis Cluster hashes in place of the whole key: what is between
+/// its first `{` and the next `}`, unless that is empty
+/// (<https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>).
 pub(crate) fn hash_tag(key: &str) -> Option<&str> {
     let (_, rest) = key.split_once('{')?;
     let (tag, _) = rest.split_once('}')?;

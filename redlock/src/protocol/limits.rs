@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use crate::protocol::restart::RestartGuard;
 
-/// The fixed part of the drift: Redis expires keys with a resolution of a millisecond, at both ends of the lease.
+/// The fixed part of the drift: Redis expires keys with a resolution of a millisecond, at both ends
+/// of the lease.
 const DRIFT_FLOOR: Duration = Duration::from_millis(2);
 
-/// How long a long fencing counter lives after its last use, by default. No lease may outlive its counter.
+/// How long a long fencing counter lives after its last use, by default. No lease may outlive its
+/// counter.
 pub(crate) const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
@@ -88,7 +90,8 @@ pub(crate) struct Limits {
     /// How far it grows for a distant or busy node. A timeout that was set does not grow.
     pub(crate) longest_node_timeout: Duration,
     pub(crate) drift_factor: f64,
-    /// The setting `remember_tokens`. Without it, a node with a floor keeps most counters for only a minute.
+    /// The setting `remember_tokens`. Without it, a node with a floor keeps most counters for only
+    /// a minute.
     pub(crate) remember: Option<Duration>,
 }
 
@@ -132,7 +135,8 @@ impl Limits {
         Ok(ttl)
     }
 
-    /// Returns the validity of a lease whose round took `elapsed`: `ttl − elapsed − drift`. `None` if nothing is left.
+    /// Returns the validity of a lease whose round took `elapsed`: `ttl − elapsed − drift`. `None`
+    /// if nothing is left.
     pub(crate) fn validity(&self, ttl: Duration, elapsed: Duration) -> Option<Duration> {
         ttl.checked_sub(elapsed)?
             .checked_sub(self.drift(ttl))
@@ -165,8 +169,8 @@ impl Limits {
         }
     }
 
-    /// Returns the clock drift allowed during a lease: `ttl × factor + 2 ms`, as on the Redlock page
-    /// (<https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/>).
+    /// Returns the clock drift allowed during a lease: `ttl × factor + 2 ms`, as on the Redlock
+    /// page (<https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/>).
     fn drift(&self, ttl: Duration) -> Duration {
         ttl.mul_f64(self.drift_factor) + DRIFT_FLOOR
     }

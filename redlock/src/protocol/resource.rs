@@ -17,7 +17,8 @@ use crate::protocol::limits::REMEMBER_TOKENS;
 pub(crate) const MAX_NAME: usize = 1024;
 /// Most bytes of a name that a message shows.
 const MAX_SHOWN: usize = 64;
-/// Most keys in one resource: one script touches them all, and its node serves no other client meanwhile.
+/// Most keys in one resource: one script touches them all, and its node serves no other client
+/// meanwhile.
 pub(crate) const MAX_KEYS: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
@@ -202,7 +203,8 @@ impl<S: AsRef<str>> FromIterator<S> for Resource {
 
 /// The keys of one attempt, and the value that they hold if it succeeds.
 ///
-/// Each attempt has its own value. So a late grant of an old attempt can neither block nor release a new one.
+/// Each attempt has its own value. So a late grant of an old attempt can neither block nor release
+/// a new one.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Claim {
     keys: Arc<[String]>,
@@ -258,8 +260,8 @@ impl Claim {
         Self { remember, ..self }
     }
 
-    /// How long the fencing counters live after each request that uses them. A node may drop a counter sooner, if it keeps a
-    /// number that is at least as large for all names.
+    /// How long the fencing counters live after each request that uses them. A node may drop a
+    /// counter sooner, if it keeps a number that is at least as large for all names.
     pub fn remember(&self) -> Duration {
         self.remember
     }
@@ -285,7 +287,8 @@ pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
     keys.iter().map(|key| companion("wanted", key)).collect()
 }
 
-/// Returns what names the holder in a lock's `value`. For all readers of a shared lock this is the same.
+/// Returns what names the holder in a lock's `value`. For all readers of a shared lock this is the
+/// same.
 pub(crate) fn holder(value: &[u8]) -> &[u8] {
     match value.strip_prefix(SHARED.as_bytes()) {
         Some([b'\n', ..]) => SHARED.as_bytes(),
@@ -296,8 +299,8 @@ pub(crate) fn holder(value: &[u8]) -> &[u8] {
 /// The length of the random part of a value.
 const RANDOM: usize = 27;
 
-/// The value of one attempt: the readable owner, a colon, 20 random bytes in base64. With a short owner this is at most
-/// the 44 bytes that Redis keeps in one piece.
+/// The value of one attempt: the readable owner, a colon, 20 random bytes in base64. With a short
+/// owner this is at most the 44 bytes that Redis keeps in one piece.
 pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
     let mut value = vec![b':'; owner.len() + 1 + RANDOM];
     value[..owner.len()].copy_from_slice(owner.as_bytes());

@@ -1,7 +1,7 @@
 //! How long a node that may have forgotten its locks does not vote.
 //!
-//! Redlock is only safe if a node that lost its memory does not vote before the longest lease that it may have
-//! granted is over.
+//! Redlock is only safe if a node that lost its memory does not vote before the longest lease that
+//! it may have granted is over.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use crate::failpoint::planted;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestartGuard {
-    /// The longest lease, its drift, and one second because uptimes are whole seconds. Clients tell each other their
-    /// `max_ttl` through the nodes, but it should be the same in all of them. This is the default, and lasts about
-    /// 11 s with the default `max_ttl`.
+    /// The longest lease, its drift, and one second because uptimes are whole seconds. Clients tell
+    /// each other their `max_ttl` through the nodes, but it should be the same in all of them. This
+    /// is the default, and lasts about 11 s with the default `max_ttl`.
     #[default]
     MaxTtl,
     /// A fixed time, independent of the leases.
@@ -28,14 +28,16 @@ pub enum RestartGuard {
 pub(crate) struct Start {
     /// An id that changes at every start.
     pub(crate) run_id: Option<String>,
-    /// Whole seconds since the start, by the server's wall clock. Negative if that clock was set back.
+    /// Whole seconds since the start, by the server's wall clock. Negative if that clock was set
+    /// back.
     pub(crate) uptime: Option<i64>,
     /// How far the server's wall clock is from ours.
     pub(crate) clock_difference: Duration,
 }
 
 impl Start {
-    /// The shortest time for which the server can have been up. Without an uptime a restart cannot be recognised.
+    /// The shortest time for which the server can have been up. Without an uptime a restart cannot
+    /// be recognised.
     fn up_for(&self) -> Duration {
         let Some(seconds) = self.uptime else {
             return Duration::MAX;
@@ -95,13 +97,15 @@ impl Server {
 }
 
 impl Quarantine {
-    /// Updates the state with a server's report at `now`. `was_promoted` says that it was a replica until now.
+    /// Updates the state with a server's report at `now`. `was_promoted` says that it was a replica
+    /// until now.
     ///
-    /// The quarantine lasts for `length` from the server's start, and at most from the time at which this client has
-    /// seen the server first. It ends with the first report after that. Until then a later report can only make it
-    /// longer, because the client may hear of longer leases.
+    /// The quarantine lasts for `length` from the server's start, and at most from the time at
+    /// which this client has seen the server first. It ends with the first report after that. Until
+    /// then a later report can only make it longer, because the client may hear of longer leases.
     ///
-    /// The uptime counts only for the first server that this client sees on the node: a later one has replaced it.
+    /// The uptime counts only for the first server that this client sees on the node: a later one
+    /// has replaced it.
     pub(crate) fn observe(
         &mut self,
         start: Start,
@@ -141,8 +145,8 @@ impl Quarantine {
         });
     }
 
-    /// Notes that the server has been the primary only for `age`. The quarantine then lasts at least as if the server had started
-    /// that long ago, also if an earlier one has ended.
+    /// Notes that the server has been the primary only for `age`. The quarantine then lasts at
+    /// least as if the server had started that long ago, also if an earlier one has ended.
     pub(crate) fn promoted(&mut self, age: Duration, now: Moment) {
         let Some(server) = &mut self.server else {
             return;
@@ -165,7 +169,8 @@ impl Quarantine {
         self.server.as_ref().is_some_and(|server| !server.has_ended)
     }
 
-    /// How long the node still does not vote. Zero if only the last report is missing; `None` if it votes.
+    /// How long the node still does not vote. Zero if only the last report is missing; `None` if it
+    /// votes.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
         let server = self.server.as_ref().filter(|_| self.is_on())?;
         Some(server.until().since(now))

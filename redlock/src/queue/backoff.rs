@@ -87,7 +87,8 @@ impl Backoff {
         }
     }
 
-    /// Returns the next pause. The pause ends at the latest just after `free_in`, when the holder's lease expires.
+    /// Returns the next pause. The pause ends at the latest just after `free_in`, when the holder's
+    /// lease expires.
     fn next(
         &mut self,
         free_in: Option<Duration>,

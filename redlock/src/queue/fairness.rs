@@ -15,8 +15,8 @@ use crate::key_cache::KeyCache;
 
 /// How long after its release a process lets others go first, if turns are short.
 pub(super) const YIELD: Duration = Duration::from_millis(100);
-/// The longest time that a process allows for another process's turn. If the other process has stopped waiting, the
-/// lock stays unused for this time.
+/// The longest time that a process allows for another process's turn. If the other process has
+/// stopped waiting, the lock stays unused for this time.
 const LONGEST_TURN: Duration = Duration::from_millis(200);
 /// A process that asks again later than this after its release may have missed a release notice.
 const PROMPTLY: Duration = Duration::from_millis(5);
@@ -36,7 +36,8 @@ struct Others {
     seen_at: Option<Moment>,
     /// How many releases by other processes must pass before this process asks again.
     turns: usize,
-    /// How long another process's turn may take: 1.5 times this process's last turn, up to `LONGEST_TURN`.
+    /// How long another process's turn may take: 1.5 times this process's last turn, up to
+    /// `LONGEST_TURN`.
     turn_length: Duration,
     /// When this process released the lock. `None` once it has given way.
     released_at: Option<Moment>,
@@ -61,7 +62,8 @@ impl Fairness {
         });
     }
 
-    /// Notes that this process has released a lock after `held_for`, while `listeners` other processes waited.
+    /// Notes that this process has released a lock after `held_for`, while `listeners` other
+    /// processes waited.
     pub(super) fn released(
         &self,
         keys: &[String],
@@ -121,7 +123,8 @@ impl Fairness {
         seen_at.is_some_and(|at| now.since(at) < CONTENTION_WINDOW)
     }
 
-    /// Whether other processes may wait for the lock on `keys`, which this process has had for `held_for`.
+    /// Whether other processes may wait for the lock on `keys`, which this process has had for
+    /// `held_for`.
     pub(super) fn may_be_wanted(&self, keys: &[String], held_for: Duration, now: Moment) -> bool {
         held_for >= CONTENTION_WINDOW || self.is_contended(keys, now)
     }

@@ -25,8 +25,9 @@ pub(crate) struct FirstReader<'a> {
 }
 
 impl FirstReaders {
-    /// Makes the caller the first reader of `keys`. If another reader is first, waits for the end of that reader's
-    /// attempt and returns `None`. Waits at most `limit`, because that reader's future may not be polled.
+    /// Makes the caller the first reader of `keys`. If another reader is first, waits for the end
+    /// of that reader's attempt and returns `None`. Waits at most `limit`, because that reader's
+    /// future may not be polled.
     pub(crate) async fn enter<'a>(
         &'a self,
         keys: &'a Keys,

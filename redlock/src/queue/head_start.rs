@@ -6,8 +6,8 @@ use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::lease::Lease;
 
-/// Keeps the front of a queue. Tasks that arrive meanwhile wait until this value is dropped, or until
-/// the attempt must be over, because its future may no longer be polled.
+/// Keeps the front of a queue. Tasks that arrive meanwhile wait until this value is dropped, or
+/// until the attempt must be over, because its future may no longer be polled.
 pub(crate) struct HeadStart<'a> {
     queue: &'a WaitQueue,
     keys: &'a Keys,
@@ -18,7 +18,8 @@ pub(crate) struct HeadStart<'a> {
 }
 
 impl WaitQueue {
-    /// Lets a writer ask for `keys` at once. `None` if this process uses them, or other processes go first.
+    /// Lets a writer ask for `keys` at once. `None` if this process uses them, or other processes
+    /// go first.
     pub(crate) fn head_start<'a>(&'a self, keys: &'a Keys, now: Moment) -> Option<HeadStart<'a>> {
         if self.fairness.turn_of_other(keys).is_some() || self.pauses.remaining(keys, now).is_some()
         {

@@ -1,10 +1,11 @@
 //! Fair turns between processes on nodes that send no release notices.
 //!
-//! Without notices, a process cannot know whether others wait. So after it has had a lock for 100 ms,
-//! it leaves the lock free for two poll intervals, and every waiting process polls during that pause.
+//! Without notices, a process cannot know whether others wait. So after it has had a lock for 100
+//! ms, it leaves the lock free for two poll intervals, and every waiting process polls during that
+//! pause.
 //!
-//! The interval grows with the time that the lock is held. After 100 ms, waiters poll every 8 ms and
-//! the pause is 16 ms. After 1.6 s or more, they poll every 100 ms and the pause is 200 ms.
+//! The interval grows with the time that the lock is held. After 100 ms, waiters poll every 8 ms
+//! and the pause is 16 ms. After 1.6 s or more, they poll every 100 ms and the pause is 200 ms.
 
 use std::time::Duration;
 
@@ -28,7 +29,8 @@ pub(super) struct Pauses {
     streaks: KeyCache<Streak>,
 }
 
-/// Consecutive leases of this process, with gaps so short that a polling process may have missed them.
+/// Consecutive leases of this process, with gaps so short that a polling process may have missed
+/// them.
 #[derive(Clone, Copy)]
 struct Streak {
     start: Moment,

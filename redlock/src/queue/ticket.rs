@@ -17,7 +17,8 @@ use crate::lease::Lease;
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::owner_of;
 
-/// How often a waiting task checks its turn. This shows the tasks behind it that its future is polled.
+/// How often a waiting task checks its turn. This shows the tasks behind it that its future is
+/// polled.
 pub(super) const RECHECK: Duration = Duration::from_millis(250);
 /// How late a task may check its turn and still count as polled.
 pub(super) const LATE: Duration = Duration::from_millis(250);
@@ -49,12 +50,13 @@ pub(super) struct Waiter {
     pub(super) wake: Notify,
     /// The lease that was handed over.
     pub(super) lease: Mutex<Option<Lease>>,
-    /// When the task checks its turn again, if its future is polled. A future that is kept but not polled must not
-    /// block other waiters.
+    /// When the task checks its turn again, if its future is polled. A future that is kept but not
+    /// polled must not block other waiters.
     pub(super) back_by: Mutex<Moment>,
     /// Whether the task waits in several queues, for any one of their names.
     pub(super) has_alternatives: bool,
-    /// Whether later tasks may pass this task. While it asks the nodes for `gpu:0`, they may take `gpu:1`.
+    /// Whether later tasks may pass this task. While it asks the nodes for `gpu:0`, they may take
+    /// `gpu:1`.
     pub(super) is_passable: AtomicBool,
 }
 
@@ -70,7 +72,8 @@ impl Waiter {
         }
     }
 
-    /// Whether the task can use a turn: its future is polled, and it is not about to get another name.
+    /// Whether the task can use a turn: its future is polled, and it is not about to get another
+    /// name.
     pub(super) fn is_ready(&self, now: Moment) -> bool {
         let is_busy = || self.is_passable.load(Ordering::Relaxed) || self.lease.lock().is_some();
         self.is_polled(now) && !(self.has_alternatives && is_busy())
@@ -120,7 +123,8 @@ impl<'a> Ticket<'a> {
         });
     }
 
-    /// Tries to share this process's lease with the first waiting task. The task and the holder must both be readers.
+    /// Tries to share this process's lease with the first waiting task. The task and the holder
+    /// must both be readers.
     pub(super) fn share(&self, now: Moment) {
         wake(self.queue.with(self.keys, |queue| queue.share(now)));
     }
@@ -191,8 +195,8 @@ impl<'a> Ticket<'a> {
         Some(left.max(Duration::from_millis(1)))
     }
 
-    /// Returns how long this task must pause so that other processes go first, and postpones its next attempt by that
-    /// time. Returns `None` if the task may ask now.
+    /// Returns how long this task must pause so that other processes go first, and postpones its
+    /// next attempt by that time. Returns `None` if the task may ask now.
     pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
         let pause = match self.queue.fairness.take_yield(self.keys, now) {
             Some(Yield { left, turn_length }) => {
@@ -319,8 +323,8 @@ impl<'a> Ticket<'a> {
         })
     }
 
-    /// Returns the error of a task that never had a turn. This process holds the lock called `name`, or the last attempt
-    /// of another task failed, or other tasks came first.
+    /// Returns the error of a task that never had a turn. This process holds the lock called
+    /// `name`, or the last attempt of another task failed, or other tasks came first.
     pub(super) fn obstacle(&self, name: &str) -> LockError {
         let now = self.now();
         self.queue.with(self.keys, |queue| {
@@ -351,7 +355,8 @@ impl<'a> Ticket<'a> {
         })
     }
 
-    /// Leaves the queue. Returns a lease that was handed over in the same moment, which must be ended.
+    /// Leaves the queue. Returns a lease that was handed over in the same moment, which must be
+    /// ended.
     #[must_use = "a lease that was handed over must be ended"]
     pub(super) fn leave(&self) -> Option<Lease> {
         let now = self.now();

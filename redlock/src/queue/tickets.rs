@@ -47,7 +47,8 @@ pub(crate) struct Tickets<'a> {
     asking: Option<usize>,
 }
 
-/// A resource that the task may ask for. Resources that seem free sort first, and the rest by their due time.
+/// A resource that the task may ask for. Resources that seem free sort first, and the rest by their
+/// due time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     due_at: Option<Moment>,
@@ -161,7 +162,8 @@ impl<'a> Tickets<'a> {
         self.tickets.iter().filter_map(Ticket::leave).collect()
     }
 
-    /// Takes the lease that another task has handed over to this task. Also returns the number of its resource.
+    /// Takes the lease that another task has handed over to this task. Also returns the number of
+    /// its resource.
     fn handed_over(&self, now: Moment) -> Option<(usize, Turn)> {
         if self.waiter.is_reader() {
             self.tickets.iter().for_each(|ticket| ticket.share(now));

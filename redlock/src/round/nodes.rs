@@ -94,7 +94,8 @@ impl Nodes {
         self.statuses().filter(votes).count() >= self.quorum()
     }
 
-    /// Starts a round: sends to each node what `ask` returns for its number. A node that is not asked counts as failed.
+    /// Starts a round: sends to each node what `ask` returns for its number. A node that is not
+    /// asked counts as failed.
     pub(crate) fn ask(&self, ask: impl FnMut(usize) -> Option<Request>) -> Arc<Round> {
         self.ask_and_then(None, ask)
     }
@@ -110,8 +111,9 @@ impl Nodes {
         round
     }
 
-    /// Starts a round that sends `request` to each node for whose number `condition` holds. A request that has to wait in
-    /// this process, for example for a new connection, leaves only if the condition still holds then.
+    /// Starts a round that sends `request` to each node for whose number `condition` holds. A
+    /// request that has to wait in this process, for example for a new connection, leaves only if
+    /// the condition still holds then.
     pub(crate) fn ask_if(
         &self,
         condition: impl Fn(usize) -> bool + Send + Sync + 'static,

@@ -23,7 +23,8 @@ const TOLERANCE: Duration = Duration::from_secs(5);
 /// Long enough that keys expire only by [`Verb::Wait`], and further apart than the tolerance.
 const TTLS: [u64; 3] = [60, 120, 180];
 
-/// The floor at the start of a case. It is ahead of the time of day, so only the tokens of the case raise it.
+/// The floor at the start of a case. It is ahead of the time of day, so only the tokens of the case
+/// raise it.
 pub(crate) const BASE: u64 = 1 << 52;
 
 /// The kind of an operation, its keys (a bit each), and its owner.
@@ -292,8 +293,8 @@ impl<'a> Nodes<'a> {
         Ok(())
     }
 
-    /// Sends all requests before the first is answered, so that they travel together. Extensions are left out, because
-    /// they have their own queue.
+    /// Sends all requests before the first is answered, so that they travel together. Extensions
+    /// are left out, because they have their own queue.
     async fn carry_out_together(&self, operations: &[Operation], case: u64) -> Result<(), String> {
         self.reset().await;
         let in_order = |operation: &&Operation| !matches!(operation.verb, Verb::Extend { .. });

@@ -18,7 +18,8 @@ pub(crate) async fn json(servers: &[RedisServer], args: &[&str], status: i32) ->
     serde_json::from_str(&stdout(&output)).unwrap()
 }
 
-/// The command with `servers`. They have just started and hold no lock, so the restart guard is off.
+/// The command with `servers`. They have just started and hold no lock, so the restart guard is
+/// off.
 pub(crate) fn redlock(servers: &[RedisServer], args: &[&str]) -> Command {
     let mut command = with_node_timeout(args);
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
@@ -124,7 +125,8 @@ impl Notes {
         format!("'{}'", self.path(name).display())
     }
 
-    /// A shell loop that waits for [`Self::end`]. It also ends with this folder, so a failed test leaves no process.
+    /// A shell loop that waits for [`Self::end`]. It also ends with this folder, so a failed test
+    /// leaves no process.
     pub(crate) fn until_end(&self) -> String {
         format!(
             "while [ -d {} ] && [ ! -e {} ]; do sleep 0.02; done",

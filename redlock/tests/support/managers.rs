@@ -69,8 +69,8 @@ pub(crate) fn count_lost(guards: &[Guard]) -> usize {
     guards.iter().filter(|guard| !guard.is_valid()).count()
 }
 
-/// A builder with `servers`. They have just started, so the restart guard is off. The node timeout is long, because
-/// tests share the processor. Tests that measure time use the default.
+/// A builder with `servers`. They have just started, so the restart guard is off. The node timeout
+/// is long, because tests share the processor. Tests that measure time use the default.
 pub(crate) fn over(servers: &[RedisServer]) -> Builder {
     Redlock::builder()
         .nodes(servers.iter().map(RedisServer::url))

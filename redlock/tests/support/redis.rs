@@ -42,7 +42,8 @@ pub(crate) async fn command(server: &RedisServer, command: &[&str]) -> Reply {
     }
 }
 
-/// How many scripts `server` has run. Each request of the crate travels in a script, alone or with others.
+/// How many scripts `server` has run. Each request of the crate travels in a script, alone or with
+/// others.
 pub(crate) async fn scripts_run(server: &RedisServer) -> u64 {
     commands_run(server, "evalsha").await
 }

@@ -10,7 +10,8 @@ pub(crate) fn encoded(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
-/// Returns the output, after checking that it has no part of a password. `nodes` is `None` if an argument has the URLs.
+/// Returns the output, after checking that it has no part of a password. `nodes` is `None` if an
+/// argument has the URLs.
 pub(crate) async fn printed(args: &[&str], nodes: Option<&str>, status: &[i32]) -> String {
     let mut command = bare(args);
     command

@@ -34,7 +34,8 @@ pub(crate) fn url_at(addresses: impl IntoIterator<Item = SocketAddr>) -> String 
     format!("redis+sentinel://{}/locks", hosts.join(","))
 }
 
-/// A manager with the default restart guard, and leases of `ttl`. Its timeouts are long, because tests share the processor.
+/// A manager with the default restart guard, and leases of `ttl`. Its timeouts are long, because
+/// tests share the processor.
 pub(crate) fn guarded(url: &str, ttl: Duration) -> Redlock {
     let builder = Redlock::builder().nodes([url]).ttl(ttl).max_ttl(ttl);
     let builder = builder.node_timeout(NODE_TIMEOUT).wait(60 * SECOND);

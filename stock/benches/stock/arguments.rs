@@ -20,22 +20,25 @@ pub(crate) struct Arguments {
     /// The database server that the bench starts for the service.
     #[arg(long, default_value = "mariadb")]
     pub(crate) engine: Engine,
-    /// Use this database instead: a mysql:// or mariadb:// URL. Its commits must be durable, and no service may use it.
-    /// The bench creates records in it, and leaves them there with their log.
+    /// Use this database instead: a mysql:// or mariadb:// URL. Its commits must be durable, and
+    /// no service may use it. The bench creates records in it, and leaves them there with
+    /// their log.
     #[arg(long, value_name = "URL", conflicts_with = "engine")]
     pub(crate) database: Option<String>,
-    /// Another program `stock`, such as the build of a release, as a further contender. A relative path begins in the
-    /// folder `stock`.
+    /// Another program `stock`, such as the build of a release, as a further contender. A relative
+    /// path begins in the folder `stock`.
     #[arg(long, value_name = "PROGRAM", value_parser = |path: &str| std::fs::canonicalize(path))]
     pub(crate) baseline: Option<PathBuf>,
-    /// The order history for the scene shop-history: one order on each line, as the numbers of its articles with spaces
-    /// between them. Without it, that scene is left out. A relative path begins in the folder `stock`.
+    /// The order history for the scene shop-history: one order on each line, as the numbers of its
+    /// articles with spaces between them. Without it, that scene is left out. A relative path
+    /// begins in the folder `stock`.
     #[arg(long, value_name = "FILE", value_parser = |path: &str| History::read(path))]
     pub(crate) orders: Option<History>,
     /// The number of clients over all instances, 1 to 4096, instead of the scenes' own.
     #[arg(long, value_parser = value_parser!(u16).range(1..=4096))]
     pub(crate) clients: Option<u16>,
-    /// The connections of each instance with row locks in a shop [default: the number that sells most in a trial]
+    /// The connections of each instance with row locks in a shop [default: the number that sells
+    /// most in a trial]
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     pub(crate) pool: Option<u32>,
     /// The number of rounds, 1 to 99.
@@ -47,7 +50,8 @@ pub(crate) struct Arguments {
     /// The SKUs for import, and the log entries for copy and check.
     #[arg(long, default_value_t = 100_000, value_parser = value_parser!(u32).range(100..))]
     pub(crate) rows: u32,
-    /// Also draws shop-hot, shop-web and shop-cold into this file, as SVG. A relative path begins in the folder `stock`.
+    /// Also draws shop-hot, shop-web and shop-cold into this file, as SVG. A relative path begins
+    /// in the folder `stock`.
     #[arg(long, value_name = "FILE")]
     pub(crate) chart: Option<PathBuf>,
     /// Passed by `cargo bench`.

@@ -11,7 +11,8 @@ use rand::distr::weighted::WeightedIndex;
 /// The sizes of a web shop's orders, each with its share in percent.
 const WEB_SIZES: [(usize, u32); 5] = [(1, 50), (2, 25), (3, 12), (4, 8), (6, 5)];
 
-/// The exponent of Zipf's law: the article of rank `n` sells `1 / n^0.9` times as often as the first.
+/// The exponent of Zipf's law: the article of rank `n` sells `1 / n^0.9` times as often as the
+/// first.
 const WEB_SKEW: f64 = 0.9;
 
 /// The largest article number of a history. The bench creates all articles up to the largest one.

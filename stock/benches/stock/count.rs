@@ -8,7 +8,8 @@ use crate::database::{Database, PLENTY};
 use crate::scene::Scene;
 use crate::tally::Tally;
 
-/// Counts the log entries of a shop's articles, and the articles that are wrong. Each entry has locked or paid one unit.
+/// Counts the log entries of a shop's articles, and the articles that are wrong. Each entry has
+/// locked or paid one unit.
 const SHOP: &str = "SELECT CAST(SUM(version) AS SIGNED), CAST(SUM(NOT (stock = ?
         AND locked_stock + reserved_stock = (SELECT COUNT(*) FROM product_stock_logs WHERE stock_id = s.id AND action = 'lock')
         AND reserved_stock = (SELECT COUNT(*) FROM product_stock_logs WHERE stock_id = s.id AND action = 'reserve')
@@ -37,7 +38,8 @@ pub(crate) async fn reconcile(
     Ok(())
 }
 
-/// The number of log entries of all articles. The log and the holds of each article must agree with its levels.
+/// The number of log entries of all articles. The log and the holds of each article must agree with
+/// its levels.
 async fn entries_of_shop(database: &Database, variants: &[u64]) -> anyhow::Result<u64> {
     let (first, last) = (variants[0], variants[variants.len() - 1]);
     let question = sqlx::query_as(SHOP).bind(PLENTY).bind(first).bind(last);

@@ -35,7 +35,8 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    /// Starts a server with enough memory for the bench. MySQL has its binary log and TLS, as by default.
+    /// Starts a server with enough memory for the bench. MySQL has its binary log and TLS, as by
+    /// default.
     pub(crate) async fn start(engine: Engine) -> anyhow::Result<Self> {
         let builder = SqlServer::builder().arg("--innodb-buffer-pool-size=1G");
         let server = match engine {
@@ -123,7 +124,8 @@ impl Database {
         Ok(!row.try_get_unchecked::<String, _>(1)?.is_empty())
     }
 
-    /// Rejects the database of a service, because the bench stores and removes lock nodes of its own.
+    /// Rejects the database of a service, because the bench stores and removes lock nodes of its
+    /// own.
     pub(crate) async fn check_unused(&self) -> anyhow::Result<()> {
         let question = sqlx::query_scalar("SELECT COUNT(*) FROM stock_lock_nodes");
         let lists: i64 = question.fetch_one(&mut self.connect().await?).await?;

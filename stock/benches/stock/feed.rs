@@ -34,7 +34,8 @@ struct Change {
     request_id: String,
 }
 
-/// A request whose id has the microseconds since the `start` of the measurement. In the warm-up it has no time.
+/// A request whose id has the microseconds since the `start` of the measurement. In the warm-up it
+/// has no time.
 pub(crate) fn timed_lock(variant: u64, start: Instant) -> String {
     let id = RequestId::make();
     match Instant::now().checked_duration_since(start) {

@@ -1,4 +1,5 @@
-//! The clients of a turn. They share one thread, so that they take little of the processors from the service.
+//! The clients of a turn. They share one thread, so that they take little of the processors from
+//! the service.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -35,7 +36,8 @@ pub(crate) async fn run(targets: Vec<Target>, plan: Plan) -> anyhow::Result<Vec<
     tokio::task::spawn_blocking(on_own_thread).await?
 }
 
-/// Connects all clients before the warm-up begins. A late first request would count as a measured one.
+/// Connects all clients before the warm-up begins. A late first request would count as a measured
+/// one.
 async fn rush(targets: &[Target], plan: Plan) -> anyhow::Result<Vec<Tally>> {
     let clients_of_each = (plan.scene.clients / targets.len()).max(1);
     let mut groups = Vec::new();
@@ -100,7 +102,8 @@ struct Load {
 }
 
 impl Load {
-    /// When the next order is due. At a steady rate that may be in the past, and the delay counts as latency.
+    /// When the next order is due. At a steady rate that may be in the past, and the delay counts
+    /// as latency.
     fn next_arrival(&self) -> Instant {
         let Some(rate) = self.plan.scene.arrivals else {
             return Instant::now();
@@ -109,8 +112,8 @@ impl Load {
         self.began + Duration::from_secs(1) * number / rate
     }
 
-    /// The time at which a response that arrives now is counted. At a steady rate, every order that was due during the
-    /// measurement counts, however late it ends.
+    /// The time at which a response that arrives now is counted. At a steady rate, every order that
+    /// was due during the measurement counts, however late it ends.
     fn counted_at(&self, due: Instant) -> Instant {
         self.plan.scene.arrivals.map_or_else(Instant::now, |_| due)
     }
@@ -154,8 +157,8 @@ impl Client {
         Ok(())
     }
 
-    /// Locks an order and pays it. Each request counts as half an order, because buyers in a long queue move in waves:
-    /// first all of them lock, and then all of them pay.
+    /// Locks an order and pays it. Each request counts as half an order, because buyers in a long
+    /// queue move in waves: first all of them lock, and then all of them pay.
     async fn buy(&mut self, due: Instant) -> anyhow::Result<()> {
         let articles = self.load.plan.baskets.next();
         let checkout = Checkout::new(&self.load.plan, &articles);
@@ -181,7 +184,8 @@ impl Client {
         }
     }
 
-    /// Whether a latency is recorded. Requests that end after the measurement are, or the slowest would be missing.
+    /// Whether a latency is recorded. Requests that end after the measurement are, or the slowest
+    /// would be missing.
     fn is_timed(&self, due: Instant) -> bool {
         self.load.counted_at(due) >= self.load.period.start
     }

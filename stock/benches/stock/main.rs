@@ -1,9 +1,12 @@
-//! Measures the program `stock` as shops run it: the service over HTTP, and the commands for large data.
+//! Measures the program `stock` as shops run it: the service over HTTP, and the commands for large
+//! data.
 //!
-//! `cargo bench -p stock` starts its own servers. It prints all figures, and then the tables of `docs/benchmarks.md`,
-//! which describes the method. `cargo bench -p stock -- --help` lists the options.
+//! `cargo bench -p stock` starts its own servers. It prints all figures, and then the tables of
+//! `docs/benchmarks.md`, which describes the method. `cargo bench -p stock -- --help` lists the
+//! options.
 //!
-//! Reading order: `scene` and `contender`, `run` and `turn`, then `turn/deployment` for the servers and `load` for the clients.
+//! Reading order: `scene` and `contender`, `run` and `turn`, then `turn/deployment` for the servers
+//! and `load` for the clients.
 
 mod arguments;
 mod baskets;

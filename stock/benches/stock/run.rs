@@ -16,13 +16,15 @@ use crate::turn::Turn;
 
 const LOCK_NODES: usize = 3;
 
-/// The pool sizes that `row-lock` tries in a shop. Four instances stay below the 151 connections that MySQL admits.
+/// The pool sizes that `row-lock` tries in a shop. Four instances stay below the 151 connections
+/// that MySQL admits.
 const POOLS: [u32; 4] = [4, 8, 16, 32];
 
 /// The longest trial of a pool size.
 const TRIAL: Duration = Duration::from_millis(1_500);
 
-/// Measures the chosen scenes, with progress on standard error. The other turns still run if one fails.
+/// Measures the chosen scenes, with progress on standard error. The other turns still run if one
+/// fails.
 pub(crate) async fn run(arguments: &Arguments, sheet: &mut Sheet) -> anyhow::Result<()> {
     let scenes = scenes(arguments);
     if scenes.is_empty() {
@@ -93,8 +95,8 @@ async fn run_rounds(turns: &[Turn<'_>], rounds: u16, sheet: &mut Sheet) -> usize
     failed
 }
 
-/// Gives `row-lock` in each shop the pool size that sells most, because its rate depends on the pool. Scenes with the same
-/// baskets share a trial.
+/// Gives `row-lock` in each shop the pool size that sells most, because its rate depends on the
+/// pool. Scenes with the same baskets share a trial.
 async fn choose_pools(turns: &mut [Turn<'_>]) -> anyhow::Result<()> {
     let mut best = HashMap::new();
     for turn in turns {

@@ -22,7 +22,8 @@ pub(crate) struct Scene {
     pub(crate) clients: usize,
     pub(crate) asks: Asks,
     pub(crate) shape: Shape,
-    /// The orders that arrive each second. Without it, each client orders again as soon as it has its response.
+    /// The orders that arrive each second. Without it, each client orders again as soon as it has
+    /// its response.
     pub(crate) arrivals: Option<u32>,
 }
 

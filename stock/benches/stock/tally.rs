@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use testkit::measure::Times;
 
-/// The counts and times of one client or of several. In a shop, an order and its payment count as one request.
+/// The counts and times of one client or of several. In a shop, an order and its payment count as
+/// one request.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     /// The requests that succeeded during the measurement.
@@ -14,7 +15,8 @@ pub(crate) struct Tally {
     /// The latencies of the payments alone.
     pub(crate) payments: Times,
     pub(crate) feed_delays: Times,
-    /// The log entries that the responses stand for, including those before and after the measurement.
+    /// The log entries that the responses stand for, including those before and after the
+    /// measurement.
     pub(crate) done: u64,
     /// The log entries of requests with an unknown outcome.
     pub(crate) unknown: u64,

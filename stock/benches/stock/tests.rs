@@ -27,7 +27,8 @@ pub(crate) const ALL: &[Test] = testkit::tests![
     a_wrong_history_is_rejected_with_its_line,
 ];
 
-/// Runs the bench for a moment, and checks that requests succeed and none fails. Returns the printed text.
+/// Runs the bench for a moment, and checks that requests succeed and none fails. Returns the
+/// printed text.
 fn measure(arguments: &[&str]) -> String {
     let run = |seconds| {
         let briefly = ["--rounds=1", "--clients=8", seconds];

@@ -1,4 +1,5 @@
-//! A turn of one contender in one scene: creates records, starts instances, measures, and checks the result.
+//! A turn of one contender in one scene: creates records, starts instances, measures, and checks
+//! the result.
 
 mod deployment;
 

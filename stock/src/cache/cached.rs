@@ -22,14 +22,15 @@ use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository, public_view};
 use crate::store::{Creation, Store};
 
-/// A record whose read took longer than this is not written to Redis. A newer version may have been cached and have expired
-/// during the read, and the old one must not take its place.
+/// A record whose read took longer than this is not written to Redis. A newer version may have been
+/// cached and have expired during the read, and the old one must not take its place.
 pub(super) const SLOW_READ: Duration = Duration::from_secs(5);
 
 /// After this time, a transaction with an unknown outcome has ended.
 const DOUBT_ENDS: Duration = Duration::from_secs(30);
 
-/// A repository with a cache: a read of one record tries this process, then Redis, then the database.
+/// A repository with a cache: a read of one record tries this process, then Redis, then the
+/// database.
 ///
 /// Not for the resident repository, whose records are in Redis anyway.
 #[derive(Debug, Clone)]
@@ -51,7 +52,8 @@ pub struct Warmed {
 }
 
 impl Cached {
-    /// Puts a cache in front of a repository. A task connects to Redis, for as long as a clone of this value lives.
+    /// Puts a cache in front of a repository. A task connects to Redis, for as long as a clone of
+    /// this value lives.
     ///
     /// # Panics
     ///
@@ -79,7 +81,8 @@ impl Cached {
         }
     }
 
-    /// Waits until Redis has everything that was committed so far. False if that takes longer than `within`.
+    /// Waits until Redis has everything that was committed so far. False if that takes longer than
+    /// `within`.
     ///
     /// # Cancel safety
     ///
@@ -88,7 +91,8 @@ impl Cached {
         timeout(within, self.shared.pending.emptied()).await.is_ok()
     }
 
-    /// Waits until Redis responds and messages from other instances arrive. False if that takes longer than `within`.
+    /// Waits until Redis responds and messages from other instances arrive. False if that takes
+    /// longer than `within`.
     ///
     /// # Cancel safety
     ///
@@ -107,7 +111,8 @@ impl Cached {
         self.shared.local.clearings()
     }
 
-    /// Reads these records from Redis. A record is `None` if Redis lacks it, or if this instance knows a newer version.
+    /// Reads these records from Redis. A record is `None` if Redis lacks it, or if this instance
+    /// knows a newer version.
     pub(super) async fn ask_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
         let Some((generation, mut found)) = self.shared.redis.read(keys).await else {
             return vec![None; keys.len()];
@@ -132,15 +137,16 @@ impl Cached {
                 level: Level::Local,
             });
         }
-        // Box the future, so that a cache hit does not have to copy the large state of a database query.
+        // Box the future, so that a cache hit does not have to copy the large state of a database
+        // query.
         Box::pin(self.read_beyond_process(key)).await
     }
 
     async fn read_beyond_process(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
-            // Read the database again if the shared query returned an older version than this instance has already
-            // shown. That query was in flight before the caller joined it.
+            // Read the database again if the shared query returned an older version than this
+            // instance has already shown. That query was in flight before the caller joined it.
             Ok(found) if found.record.version < min_version => self.fetch_from_database(key).await,
             found => found,
         }
@@ -194,8 +200,9 @@ impl Cached {
     /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
     async fn learn(&self, verdict: &Verdict, keys: Vec<StockKey>, stamp: ReadStamp) {
         match verdict {
-            // The request was a retry, so its response repeats the records of the first response, which may be outdated
-            // by now. Do not cache them. Note only their versions, so that later reads return nothing older.
+            // The request was a retry, so its response repeats the records of the first response,
+            // which may be outdated by now. Do not cache them. Note only their versions, so that
+            // later reads return nothing older.
             Ok(answer) if answer.replayed => {
                 for record in &answer.records {
                     self.note_version(record.key, record.version);
@@ -210,9 +217,10 @@ impl Cached {
                 rejection: Rejection::NotFound { .. } | Rejection::Conflict { .. },
                 ..
             }) => {}
-            // The request was rejected, perhaps as sold out, but the rejection does not include the current records.
-            // Read them again, so that the cache does not show units that are sold. This happens with a
-            // `StockRepository` from another crate, whose rejections never include records.
+            // The request was rejected, perhaps as sold out, but the rejection does not include the
+            // current records. Read them again, so that the cache does not show units that are
+            // sold. This happens with a `StockRepository` from another crate, whose rejections
+            // never include records.
             Err(Failure::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
                 Box::pin(self.catch_up(keys)).await;
             }
@@ -229,19 +237,22 @@ impl Cached {
 
     /// Notes that a caller was told that this record exists.
     ///
-    /// Later reads start a new query, because a query in flight may predate the record and return "not found".
+    /// Later reads start a new query, because a query in flight may predate the record and return
+    /// "not found".
     pub(crate) fn exists(&self, record: &StockRecord) {
-        // Skip a new record, whose version is 0, because no read can return an older version. Each noted version takes
-        // a cache entry, so a large import would otherwise evict other records.
+        // Skip a new record, whose version is 0, because no read can return an older version. Each
+        // noted version takes a cache entry, so a large import would otherwise evict other records.
         if record.version > 0 {
             self.note_version(record.key, record.version);
         }
         self.shared.single_flight.cut(record.key);
     }
 
-    /// Caches the records that a rejection has seen, so that a read after "sold out" does not show units.
+    /// Caches the records that a rejection has seen, so that a read after "sold out" does not show
+    /// units.
     ///
-    /// Records that the cache already has are skipped. So the buyers of a sold-out article cause no writes to Redis.
+    /// Records that the cache already has are skipped. So the buyers of a sold-out article cause no
+    /// writes to Redis.
     fn keep_news(&self, records: &[StockRecord], stamp: ReadStamp) {
         for record in records {
             if self.shared.local.get(record.key) != Some(*record) {
@@ -270,8 +281,8 @@ impl Cached {
 
     /// Drops records whose last change has an unknown outcome.
     ///
-    /// The transaction may still commit after a read has cached the old record again. So the records are dropped a second
-    /// time, when the transaction has certainly ended.
+    /// The transaction may still commit after a read has cached the old record again. So the
+    /// records are dropped a second time, when the transaction has certainly ended.
     fn invalidate(&self, keys: Vec<StockKey>) {
         let shared = self.shared.clone();
         let drop_them = move || {

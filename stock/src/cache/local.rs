@@ -14,8 +14,8 @@ use crate::domain::record::StockRecord;
 #[derive(Debug)]
 pub(super) struct Local {
     known: Mutex<Cache<StockKey, Known>>,
-    /// How often messages from other instances began or ceased to arrive, or the cache was cleared. Records from before
-    /// the last reset are not used.
+    /// How often messages from other instances began or ceased to arrive, or the cache was
+    /// cleared. Records from before the last reset are not used.
     resets: AtomicU64,
     /// How often the cache was cleared. Then the known versions are invalid too.
     clearings: AtomicU64,
@@ -35,7 +35,8 @@ struct Known {
     record: Option<StockRecord>,
     resets: u64,
     until: Instant,
-    /// When the minimum version expires too. It must expire, because a restored database may have only older versions.
+    /// When the minimum version expires too. It must expire, because a restored database may have
+    /// only older versions.
     expires: Instant,
 }
 
@@ -63,8 +64,8 @@ impl Local {
 
     /// Returns a stamp for a read or a change that begins now.
     pub(super) fn stamp(&self) -> ReadStamp {
-        // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new `resets` then has
-        // the new values of the other fields too.
+        // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new
+        // `resets` then has the new values of the other fields too.
         let resets = self.resets.load(Ordering::SeqCst);
         ReadStamp {
             resets,
@@ -111,8 +112,8 @@ impl Local {
 
     /// Raises the minimum version of a record, and drops the cached record if it is older.
     ///
-    /// For example, another instance announces version 7 while a slow query here has read version 6. The minimum keeps
-    /// version 6 out of the cache when the query returns.
+    /// For example, another instance announces version 7 while a slow query here has read version
+    /// 6. The minimum keeps version 6 out of the cache when the query returns.
     pub(super) fn raise(&self, key: StockKey, version: u64) {
         let now = Instant::now();
         let mut known = self.known.lock();
@@ -139,8 +140,8 @@ impl Local {
         unexpired(&self.known.lock(), key, Instant::now())
     }
 
-    /// Starts or stops the use of messages from other instances. Changes may have been missed, so all records are
-    /// dropped.
+    /// Starts or stops the use of messages from other instances. Changes may have been missed, so
+    /// all records are dropped.
     pub(super) fn set_subscribed(&self, is_subscribed: bool) {
         if self.is_subscribed.swap(is_subscribed, Ordering::SeqCst) != is_subscribed {
             self.resets.fetch_add(1, Ordering::SeqCst);
@@ -211,7 +212,8 @@ mod tests {
         local.put(record(3), stamp);
         local.raise(key(), 5);
         assert_eq!(local.get(key()), None);
-        // Offer a record that was read before the hint about version 5 arrived. The cache must not keep it.
+        // Offer a record that was read before the hint about version 5 arrived. The cache must not
+        // keep it.
         local.put(record(4), stamp);
         assert_eq!(local.get(key()), None);
         assert_eq!(local.min_version(key()), 5);

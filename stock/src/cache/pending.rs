@@ -1,7 +1,7 @@
 //! The records that wait to be written to Redis.
 //!
-//! A record's time in Redis counts from when it began to wait here. So an instance that was cut off cannot bring back an
-//! old version after the newer one has expired.
+//! A record's time in Redis counts from when it began to wait here. So an instance that was cut off
+//! cannot bring back an old version after the newer one has expired.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -39,9 +39,10 @@ impl PendingWrites {
                 (None, _) if writes.len() >= BOUND => has_room = false,
                 (Some(Some(before)), Some(now)) if before.version >= now.version => {}
                 (before, _) => {
-                    // A write without a record removes the key from Redis, after a change that may or may not have been
-                    // committed. If such a removal is queued, do not replace it with `record`, which may be older than
-                    // that change. The removal gets a new `expires`, so it is sent again if it is already in flight.
+                    // A write without a record removes the key from Redis, after a change that may
+                    // or may not have been committed. If such a removal is queued, do not replace
+                    // it with `record`, which may be older than that change. The removal gets a new
+                    // `expires`, so it is sent again if it is already in flight.
                     let record = record.filter(|_| before != Some(None));
                     let expires = Instant::now() + self.ttl;
                     writes.insert(

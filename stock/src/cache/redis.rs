@@ -1,4 +1,5 @@
-//! The cache level in Redis: records as hashes, read and written in batches, and removed after a database was restored.
+//! The cache level in Redis: records as hashes, read and written in batches, and removed after a
+//! database was restored.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -36,7 +37,8 @@ pub(super) struct Write {
     pub(super) key: StockKey,
     /// `None` removes the record, because the outcome of its last change is unknown.
     pub(super) record: Option<StockRecord>,
-    /// When the record expires in Redis: one ttl after the write was queued. So it cannot outlive a newer version.
+    /// When the record expires in Redis: one ttl after the write was queued. So it cannot outlive
+    /// a newer version.
     pub(super) expires: Instant,
 }
 
@@ -77,8 +79,8 @@ impl RedisLevel {
         self.generation.fetch_max(generation, Ordering::SeqCst) < generation
     }
 
-    /// Reads the generation of Redis and these records. Returns `None` without a response in time. Then reads skip Redis
-    /// until the next heartbeat succeeds.
+    /// Reads the generation of Redis and these records. Returns `None` without a response in time.
+    /// Then reads skip Redis until the next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
         let mut link = self.link.read().clone()?;
         let generation = self.generation.load(Ordering::SeqCst);
@@ -106,8 +108,8 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
-    /// Writes records, or removes those whose version is unknown. Returns how many were older than those in Redis.
-    /// `None` if Redis has another generation: then nothing was written.
+    /// Writes records, or removes those whose version is unknown. Returns how many were older than
+    /// those in Redis. `None` if Redis has another generation: then nothing was written.
     pub(super) async fn write(
         &self,
         link: &mut MultiplexedConnection,
@@ -161,13 +163,14 @@ impl RedisLevel {
     }
 }
 
-/// Begins a new generation, and removes the records of older ones. Returns the new generation and the number of removed
-/// records. Instances drop their own records after a message or the next heartbeat.
+/// Begins a new generation, and removes the records of older ones. Returns the new generation and
+/// the number of removed records. Instances drop their own records after a message or the next
+/// heartbeat.
 ///
 /// # Errors
 ///
-/// If the server does not respond or returns an error. Once the generation has risen, old records are not used any more, even if
-/// some are left.
+/// If the server does not respond or returns an error. Once the generation has risen, old records
+/// are not used any more, even if some are left.
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     let mut link = Connection::open(
         &address.clone().into_connection_info()?,

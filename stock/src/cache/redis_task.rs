@@ -1,7 +1,9 @@
-//! The task of a cache: it connects to Redis, receives messages from other instances, and writes committed records.
+//! The task of a cache: it connects to Redis, receives messages from other instances, and writes
+//! committed records.
 //!
-//! Messages and commands share one connection. So if Redis responds to a heartbeat, the messages of other instances arrive
-//! too. The heartbeat writes a key, because a Redis that rejects writes does not pass changes on either.
+//! Messages and commands share one connection. So if Redis responds to a heartbeat, the messages of
+//! other instances arrive too. The heartbeat writes a key, because a Redis that rejects writes does
+//! not pass changes on either.
 
 use std::convert::Infallible;
 use std::io;
@@ -56,7 +58,8 @@ async fn session(
     info: &ConnectionInfo,
     settings: &Settings,
 ) -> RedisResult<Infallible> {
-    // Give the message handler a weak reference, so that the connection does not keep the cache alive.
+    // Give the message handler a weak reference, so that the connection does not keep the cache
+    // alive.
     let hearing = Arc::downgrade(shared);
     let hear = move |message: &str| {
         if let Some(shared) = hearing.upgrade() {
@@ -75,8 +78,8 @@ async fn session(
     }
 }
 
-/// Repeatedly checks whether Redis can be used. Messages of other instances arrive on the same connection, so they
-/// arrive as long as the checks succeed.
+/// Repeatedly checks whether Redis can be used. Messages of other instances arrive on the same
+/// connection, so they arrive as long as the checks succeed.
 async fn heartbeat(
     shared: &Shared,
     interval: Duration,
@@ -103,14 +106,15 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
         };
         older.increment(rejected);
         written.increment((writes.len() as u64).saturating_sub(rejected));
-        // If the write queue has overflowed, some changes never reached Redis. This instance does not know which
-        // records they affected, so clear the caches of all instances.
+        // If the write queue has overflowed, some changes never reached Redis. This instance does
+        // not know which records they affected, so clear the caches of all instances.
         clear_after(&shared.dropped, shared, &mut link).await?;
         shared.pending.done(&writes);
     }
 }
 
-/// Clears the caches of all instances if the counter `events` is above zero, and subtracts the handled events.
+/// Clears the caches of all instances if the counter `events` is above zero, and subtracts the
+/// handled events.
 async fn clear_after(
     events: &AtomicU64,
     shared: &Shared,

@@ -1,4 +1,5 @@
-//! Reads many records through the cache: one round trip to Redis, and one query for the records that Redis lacks.
+//! Reads many records through the cache: one round trip to Redis, and one query for the records
+//! that Redis lacks.
 
 use std::time::Instant;
 
@@ -15,7 +16,8 @@ pub(super) struct Fetched {
 }
 
 impl Cached {
-    /// Returns those of these records that exist, each from the nearest level that has it. Their order is undefined.
+    /// Returns those of these records that exist, each from the nearest level that has it. Their
+    /// order is undefined.
     pub(crate) async fn read_many(
         &self,
         keys: &[StockKey],
@@ -32,7 +34,8 @@ impl Cached {
         if missing.is_empty() {
             return Ok(records);
         }
-        // Box the future, so that a cache hit does not have to copy the large state of a database query.
+        // Box the future, so that a cache hit does not have to copy the large state of a database
+        // query.
         let fetched = Box::pin(self.fetch_many(&missing)).await?;
         self.count_reads(Level::Redis, fetched.from_redis.len());
         self.count_reads(Level::Database, fetched.from_database.len());
@@ -41,7 +44,8 @@ impl Cached {
         Ok(records)
     }
 
-    /// Reads these records from Redis or else from the database, and caches them. Resident records are not cached.
+    /// Reads these records from Redis or else from the database, and caches them. Resident records
+    /// are not cached.
     pub(super) async fn fetch_many(&self, keys: &[StockKey]) -> Result<Fetched, RepositoryError> {
         let stamp = self.shared.local.stamp();
         let mut from_redis = Vec::new();
@@ -72,8 +76,9 @@ impl Cached {
                 continue;
             }
             self.shared.local.put(row.record, stamp);
-            // Make later reads of this record start a new query instead of sharing one in flight. That query may have
-            // begun before the record was created, and would return "not found".
+            // Make later reads of this record start a new query instead of sharing one in flight.
+            // That query may have begun before the record was created, and would return "not
+            // found".
             self.shared.single_flight.cut(row.record.key);
             if is_recent {
                 self.shared.send(row.record.key, Some(row.record));

@@ -49,8 +49,8 @@ impl Shared {
         }
     }
 
-    /// Queues a write of the record to Redis, or its removal for `None`. If the queue is full, the write is dropped,
-    /// and the Redis task later clears the caches of all instances.
+    /// Queues a write of the record to Redis, or its removal for `None`. If the queue is full, the
+    /// write is dropped, and the Redis task later clears the caches of all instances.
     pub(super) fn send(&self, key: StockKey, record: Option<StockRecord>) {
         if self.has_redis && !self.pending.add(key, record) {
             counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
@@ -63,7 +63,8 @@ impl Shared {
         record.version < self.local.min_version(record.key) || self.pending.replaces(record)
     }
 
-    /// Sets or removes the connection for reads. Without a connection, no messages from other instances arrive.
+    /// Sets or removes the connection for reads. Without a connection, no messages from other
+    /// instances arrive.
     pub(super) fn set_connection(&self, commands: Option<MultiplexedConnection>) {
         let is_connected = commands.is_some();
         self.redis.set_link(commands);
@@ -83,8 +84,9 @@ impl Shared {
         match Hint::parse(message) {
             Some(Hint::Changed(key, version)) => self.local.raise(key, version),
             Some(Hint::Doubtful(key)) => self.local.forget(key),
-            // Another instance has cleared the cache in Redis, so clear this in-process cache too. Clearing also
-            // changes the generation number in Redis, which the next heartbeat fetches.
+            // Another instance has cleared the cache in Redis, so clear this in-process cache too.
+            // Clearing also changes the generation number in Redis, which the next heartbeat
+            // fetches.
             Some(Hint::Cleared) => self.clear(),
             None => tracing::debug!(
                 message,
@@ -109,8 +111,9 @@ impl Shared {
     fn clear(&self) {
         tracing::info!("the cache was cleared");
         self.local.clear();
-        // Mark the records that are queued for writing to Redis as expired, because they may predate a restore of the
-        // database. The background task still sends them, so that other instances learn that they have changed.
+        // Mark the records that are queued for writing to Redis as expired, because they may
+        // predate a restore of the database. The background task still sends them, so that other
+        // instances learn that they have changed.
         self.pending.expire();
     }
 }

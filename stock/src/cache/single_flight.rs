@@ -46,8 +46,8 @@ impl SingleFlight {
 
     /// Later callers do not join a read that began before this call.
     pub(super) fn cut(&self, key: StockKey) {
-        // Check for the key before removing it. Every change calls this method, and a lookup is cheaper than a needless
-        // removal.
+        // Check for the key before removing it. Every change calls this method, and a lookup is
+        // cheaper than a needless removal.
         if self.0.contains_key(&key) {
             self.0.invalidate(&key);
         }

@@ -26,7 +26,8 @@ impl Cached {
         Ok(warmed)
     }
 
-    /// Like [`warm`](Self::warm). A SKU stands for its records in all warehouses, and counts as missing if it is unknown.
+    /// Like [`warm`](Self::warm). A SKU stands for its records in all warehouses, and counts as
+    /// missing if it is unknown.
     pub(crate) async fn warm_list(&self, list: &WarmList) -> Result<Warmed, RepositoryError> {
         let mut keys = list.keys.clone();
         let mut unknown = 0;

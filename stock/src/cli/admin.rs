@@ -33,7 +33,8 @@ pub(crate) enum Cache {
 
 #[derive(Debug, Args)]
 pub(crate) struct Clear {
-    /// The database was restored: also make all cursors of the change feed invalid. Works without REDIS_HOST.
+    /// The database was restored: also make all cursors of the change feed invalid. Works without
+    /// REDIS_HOST.
     #[arg(long)]
     restored: bool,
     #[command(flatten)]
@@ -43,11 +44,13 @@ pub(crate) struct Clear {
 #[derive(Debug, Args)]
 #[command(mut_args = accept_skus)]
 pub(crate) struct Warm {
-    /// Records to load: a SKU for all its warehouses, or the ids VARIANT/WAREHOUSE [default: STOCK_CACHE_WARM].
+    /// Records to load: a SKU for all its warehouses, or the ids VARIANT/WAREHOUSE [default:
+    /// STOCK_CACHE_WARM].
     #[arg(value_name = "RECORD")]
     records: Vec<WarmEntry>,
-    // NOTE: keep this field before `settings`. Both fields read the flag `--cache-warm`, and clap fills them in order.
-    // This field must take the values first, because they may be SKUs, which `settings.cache_warm` cannot hold.
+    // NOTE: keep this field before `settings`. Both fields read the flag `--cache-warm`, and clap
+    // fills them in order. This field must take the values first, because they may be SKUs, which
+    // `settings.cache_warm` cannot hold.
     #[command(flatten)]
     listed: WarmList,
     #[command(flatten)]
@@ -58,8 +61,9 @@ pub(crate) struct Warm {
 pub(crate) enum Locks {
     /// Accepts a new list of lock nodes, from REDLOCK_NODES.
     ///
-    /// From then on, instances start only with this list. Running instances keep their old one, so restart them one
-    /// after another. The database checks every change, so both lists may be in use meanwhile.
+    /// From then on, instances start only with this list. Running instances keep their old one, so
+    /// restart them one after another. The database checks every change, so both lists may be in
+    /// use meanwhile.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
     Adopt(Settings),
 }
@@ -201,8 +205,8 @@ impl Locks {
             .into());
         }
         if !nodes.is_empty() {
-            // Validate the URLs by building a lock manager, because no instance could start if an invalid list were
-            // stored.
+            // Validate the URLs by building a lock manager, because no instance could start if an
+            // invalid list were stored.
             Redlock::builder()
                 .nodes(&nodes)
                 .build()
@@ -277,7 +281,8 @@ async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> 
     Ok((url, store))
 }
 
-/// Parses a moment in the past, or an age. With a moment in the future, even the newest request ids would be deleted.
+/// Parses a moment in the past, or an age. With a moment in the future, even the newest request ids
+/// would be deleted.
 fn moment(text: &str) -> Result<SystemTime, String> {
     let midnight = format!("{text}T00:00:00Z");
     let moment = humantime::parse_rfc3339_weak(text)

@@ -13,8 +13,8 @@ use crate::store::{self, DatabaseUrl};
 
 /// Compares each record with its log and its holds, also while the service runs.
 ///
-/// Reads the database as of one moment, and changes nothing. Names each record that differs, and then exits with status 1.
-/// A variant with two products is only a warning.
+/// Reads the database as of one moment, and changes nothing. Names each record that differs, and
+/// then exits with status 1. A variant with two products is only a warning.
 #[derive(Debug, Args)]
 pub(crate) struct Check {
     #[command(flatten)]

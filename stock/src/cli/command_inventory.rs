@@ -22,7 +22,8 @@ pub(super) const FLAG_PREFIXES: &[&str] = &[
 /// How long to wait for the Redis of the cache.
 const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Like [`open`], for a command that only reads: tables of an older version are rejected, not migrated.
+/// Like [`open`], for a command that only reads: tables of an older version are rejected, not
+/// migrated.
 pub(super) async fn open_to_read(settings: &Settings) -> anyhow::Result<Inventory> {
     let config = Config {
         migrates: false,
@@ -40,8 +41,9 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
 
 fn config(settings: &Settings) -> anyhow::Result<Config> {
     let mut settings = settings.clone();
-    // Use the database's row locks instead of Redlock. Only a request for a single record takes a Redlock lease, and a
-    // command's requests have many records. So the lock nodes would only be one more thing that can fail.
+    // Use the database's row locks instead of Redlock. Only a request for a single record takes a
+    // Redlock lease, and a command's requests have many records. So the lock nodes would only be
+    // one more thing that can fail.
     if settings.repository == RepositoryKind::Redlock {
         settings.repository = RepositoryKind::RowLock;
     }
@@ -60,7 +62,8 @@ async fn open_with(config: &Config) -> anyhow::Result<Inventory> {
     Ok(inventory)
 }
 
-/// Waits until the shared Redis has told the instances of all changes so far. False if it does not respond.
+/// Waits until the shared Redis has told the instances of all changes so far. False if it does not
+/// respond.
 pub(super) async fn tell_caches(inventory: &Inventory) -> bool {
     match inventory.instance().cache() {
         Some(cache) => cache.flush(CACHE_TIMEOUT).await,

@@ -12,10 +12,12 @@ use crate::settings::{Settings, SettingsError};
 use crate::store::copy::{self, Progress};
 use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
 
-/// Copies a SQLite database into the empty MySQL or MariaDB database of DATABASE_URL. Stop all instances first.
+/// Copies a SQLite database into the empty MySQL or MariaDB database of DATABASE_URL. Stop all
+/// instances first.
 ///
-/// Copies records, SKUs, orders and the log with its request ids, and then compares both sides. Fails if the source is in
-/// use, or changes meanwhile. No instance starts on an unfinished copy: run the command again.
+/// Copies records, SKUs, orders and the log with its request ids, and then compares both sides.
+/// Fails if the source is in use, or changes meanwhile. No instance starts on an unfinished copy:
+/// run the command again.
 #[derive(Debug, Args)]
 pub(crate) struct CopyDatabase {
     /// The database to copy, such as sqlite:stock.db.
@@ -92,8 +94,8 @@ fn show(progress: Progress<'_>, bar: &ProgressBar) {
             "comparing both sides".to_owned()
         }
     };
-    // Ignore a failure to print progress, so that the copy continues. If the output stays broken, the command reports
-    // that when it prints its final line.
+    // Ignore a failure to print progress, so that the copy continues. If the output stays broken,
+    // the command reports that when it prints its final line.
     let _ = bar.suspend(|| say(line));
     // Pause until a line of input arrives, so that a test can control the progress of the copy.
     if failpoint::planted("copy-paused") {

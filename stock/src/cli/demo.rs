@@ -1,8 +1,11 @@
-//! `stock demo`: a flash sale, first unprotected and then on three instances, while lock nodes and instances fail.
+//! `stock demo`: a flash sale, first unprotected and then on three instances, while lock nodes and
+//! instances fail.
 //!
-//! The demo compares what buyers were told with the database. So it notices units that were sold twice or lost.
+//! The demo compares what buyers were told with the database. So it notices units that were sold
+//! twice or lost.
 //!
-//! Reading order: `stage`, `unprotected`, `sale`, `buyer`, `instances` and `seller`, `crashes` and `nodes`, `report`.
+//! Reading order: `stage`, `unprotected`, `sale`, `buyer`, `instances` and `seller`, `crashes` and
+//! `nodes`, `report`.
 
 mod arguments;
 mod article;
@@ -47,12 +50,12 @@ impl Demo {
     ///
     /// # Errors
     ///
-    /// If the protected sale cannot begin: an invalid setting, an unreachable database, too few lock nodes that vote,
-    /// or an earlier Ctrl-C.
+    /// If the protected sale cannot begin: an invalid setting, an unreachable database, too few
+    /// lock nodes that vote, or an earlier Ctrl-C.
     pub(crate) async fn run(&self, settings: Settings) -> anyhow::Result<ExitCode> {
         let stop = stop()?;
-        // Without a configured database, `folder` is the temporary folder of a new SQLite file. Keep it until the demo
-        // ends, because dropping it deletes the folder.
+        // Without a configured database, `folder` is the temporary folder of a new SQLite file.
+        // Keep it until the demo ends, because dropping it deletes the folder.
         let (database_url, folder) = database(&settings)?;
         let settings = Settings {
             database_url,
@@ -63,8 +66,9 @@ impl Demo {
         };
         let opened = stop.run_until_cancelled(self.open(settings)).await;
         let (service, instances) = opened.context("stopped before the sale began")??;
-        // In a configured database, give the demo's SKUs a random prefix, so that they do not collide with real records
-        // or with the records of an earlier demo. A temporary database is empty, and needs no prefix.
+        // In a configured database, give the demo's SKUs a random prefix, so that they do not
+        // collide with real records or with the records of an earlier demo. A temporary database is
+        // empty, and needs no prefix.
         let prefix = match folder {
             Some(_) => String::new(),
             None => format!("DEMO-{:06X}-", rand::random_range(0..1_u32 << 24)),

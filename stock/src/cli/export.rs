@@ -33,7 +33,8 @@ pub(crate) async fn export(settings: &Settings) -> anyhow::Result<()> {
     let written = files::export(&inventory, output, |records| bar.inc(records)).await;
     bar.finish_and_clear();
     inventory.close().await;
-    // Treat a closed pipe as success, because a reader such as `head` closes it when it has seen enough.
+    // Treat a closed pipe as success, because a reader such as `head` closes it when it has seen
+    // enough.
     let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
     match written {
         Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),

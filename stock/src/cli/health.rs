@@ -21,8 +21,8 @@ const MOST_BYTES: usize = 64 * 1024;
 
 /// Checks whether the service on this machine is ready.
 ///
-/// Requests /readyz at the address in STOCK_BIND, and prints the response. The exit status is 0 if the service is ready, and 1
-/// if it is not ready or does not respond.
+/// Requests /readyz at the address in STOCK_BIND, and prints the response. The exit status is 0 if
+/// the service is ready, and 1 if it is not ready or does not respond.
 #[derive(Debug, Args)]
 pub(crate) struct Health {
     /// Only check that the service responds, not its database and lock nodes.
@@ -95,8 +95,8 @@ async fn speak(
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let connection = tokio::spawn(connection);
-    // Send the IP address as the `Host` header. The service rejects host names that it does not know, but accepts any
-    // IP address.
+    // Send the IP address as the `Host` header. The service rejects host names that it does not
+    // know, but accepts any IP address.
     let request = Request::get(path)
         .header(header::HOST, address.to_string())
         .body(Body::empty())?;

@@ -2,7 +2,8 @@
 
 use clap::Arg;
 
-/// Shows only the settings whose flags start with one of `prefixes`. The command still accepts the others.
+/// Shows only the settings whose flags start with one of `prefixes`. The command still accepts the
+/// others.
 pub(super) fn show_only_settings(prefixes: &'static [&'static str]) -> impl Fn(Arg) -> Arg {
     move |arg| {
         // Recognize a setting by its help heading, because the command's own flags have none.

@@ -20,7 +20,8 @@ use crate::files::{self, Options, Source, StockFile, Survey};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings};
 
-/// Creates and resets records from a CSV file, or adds a delivery to them. Without --apply, it only says what would change.
+/// Creates and resets records from a CSV file, or adds a delivery to them. Without --apply, it only
+/// says what would change.
 ///
 /// Reads the files of `stock export`, Shopify, WooCommerce, Magento and other systems, and any
 /// other with a header. Give it the settings of the running instances, so that their caches learn
@@ -50,8 +51,8 @@ pub(crate) struct Import {
 impl Import {
     pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
         let file = self.open_file().with_context(|| self.file_name())?;
-        // Use a temporary database for a dry run if the SQLite file is missing, so that the dry run does not create the
-        // file.
+        // Use a temporary database for a dry run if the SQLite file is missing, so that the dry run
+        // does not create the file.
         let is_missing = !self.apply && command_inventory::missing_file(&self.settings)?.is_some();
         let scratch = is_missing.then(tempfile::tempdir).transpose()?;
         let mut settings = self.settings.clone();
@@ -143,8 +144,8 @@ impl Import {
             })?;
             done = report.last_line;
             screen.show(&report);
-            // Wait until the caches have been told of this batch. Otherwise a fast import would overflow the queue of
-            // messages to Redis.
+            // Wait until the caches have been told of this batch. Otherwise a fast import would
+            // overflow the queue of messages to Redis.
             if are_caches_told && !command_inventory::tell_caches(inventory).await {
                 are_caches_told = false;
                 screen.warn(STALE_CACHES);

@@ -1,5 +1,5 @@
-//! Explains what goes wrong with variables from a file that has the line ends of Windows. It shows no value, because
-//! some are passwords.
+//! Explains what goes wrong with variables from a file that has the line ends of Windows. It shows
+//! no value, because some are passwords.
 
 use clap::Command;
 use clap::error::{ContextKind, ErrorKind};
@@ -20,7 +20,8 @@ pub(super) fn warn() {
     }
 }
 
-/// A better message for a value that clap has rejected, if its variable ends with a carriage return.
+/// A better message for a value that clap has rejected, if its variable ends with a carriage
+/// return.
 pub(super) fn explain_rejected_value(program: &Command, error: &clap::Error) -> Option<String> {
     if error.kind() != ErrorKind::ValueValidation {
         return None;

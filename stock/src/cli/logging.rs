@@ -1,4 +1,5 @@
-//! Standard error: the log, and the errors that end the program. With `STOCK_LOG_FORMAT=json`, each line is JSON.
+//! Standard error: the log, and the errors that end the program. With `STOCK_LOG_FORMAT=json`, each
+//! line is JSON.
 
 use std::io::IsTerminal as _;
 use std::time::SystemTime;
@@ -12,8 +13,8 @@ use crate::settings::{LogFormat, Settings, SettingsError};
 
 /// Starts the log. `default` is the filter without `RUST_LOG`.
 pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsError> {
-    // Strip the carriage return that a file from Windows leaves. Otherwise the parser reads a level such as `info` as
-    // the name of a log target.
+    // Strip the carriage return that a file from Windows leaves. Otherwise the parser reads a level
+    // such as `info` as the name of a log target.
     let filter = settings
         .rust_log
         .as_deref()

@@ -26,8 +26,9 @@ const LAST_STEPS: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
-/// First writes waiting orders to the database. Also lists orders that were accepted, but that the database rejected
-/// later. Can run while instances sell. The exit status is 1 if a record disagrees or an order was rejected.
+/// First writes waiting orders to the database. Also lists orders that were accepted, but that the
+/// database rejected later. Can run while instances sell. The exit status is 1 if a record
+/// disagrees or an order was rejected.
 ///
 /// To compare records with their log and their holds, run `stock check`.
 #[derive(Debug, Args)]
@@ -47,7 +48,8 @@ pub(crate) enum Residents {
         #[command(flatten)]
         settings: Settings,
     },
-    /// Moves resident records from Redis back to the database, so that STOCK_REPOSITORY can be changed.
+    /// Moves resident records from Redis back to the database, so that STOCK_REPOSITORY can be
+    /// changed.
     ///
     /// Stop all instances first: an instance that still sells a record makes it resident again.
     #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]

@@ -18,9 +18,10 @@ pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
 
 /// Runs the HTTP service.
 ///
-/// Migrates the database, and prints `listening on http://…` when it accepts requests. SIGTERM and Ctrl-C shut it down gracefully:
-/// requests in flight are finished, and locks released. After SIGTERM, /readyz first responds with 503 for STOCK_DRAIN, while
-/// requests are still served. A second signal ends the service at once. On Linux, SIGHUP acts like a first SIGTERM, unless it
+/// Migrates the database, and prints `listening on http://…` when it accepts requests. SIGTERM and
+/// Ctrl-C shut it down gracefully: requests in flight are finished, and locks released. After
+/// SIGTERM, /readyz first responds with 503 for STOCK_DRAIN, while requests are still served. A
+/// second signal ends the service at once. On Linux, SIGHUP acts like a first SIGTERM, unless it
 /// was ignored at the start.
 ///
 /// Set passwords and tokens as variables: other users of this machine can see flags.
@@ -39,7 +40,8 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     let opened = tokio::select! {
         instance = open(settings) => instance.map(Some),
         never = listener.serve_probes() => match never {},
-        // Stop at once on a signal, even during a migration. The next start finishes an interrupted migration.
+        // Stop at once on a signal, even during a migration. The next start finishes an interrupted
+        // migration.
         _ = signals.next() => Ok(None),
     };
     let Ok(Some(instance)) = opened else {
@@ -63,8 +65,9 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
             service.drain().await;
         }
         service.close().await;
-        // Extend the shutdown timeout by `resident_lag`. That setting lets the database lag behind Redis, so Redis may
-        // hold that many seconds of orders that must still be written to the database.
+        // Extend the shutdown timeout by `resident_lag`. That setting lets the database lag behind
+        // Redis, so Redis may hold that many seconds of orders that must still be written to the
+        // database.
         instance
             .close(LAST_STEPS + settings.base.resident_lag)
             .await;

@@ -26,11 +26,11 @@ impl Signals {
         })
     }
 
-    /// Resolves when a signal comes. True for SIGTERM and SIGHUP, which process managers send. After Ctrl-C, a person
-    /// does not want to wait for `STOCK_DRAIN`.
+    /// Resolves when a signal comes. True for SIGTERM and SIGHUP, which process managers send.
+    /// After Ctrl-C, a person does not want to wait for `STOCK_DRAIN`.
     ///
-    /// SIGHUP counts only as the first signal. A closed terminal can send it twice, and systemd can send it right after
-    /// SIGTERM. Neither must cut the shutdown short.
+    /// SIGHUP counts only as the first signal. A closed terminal can send it twice, and systemd can
+    /// send it right after SIGTERM. Neither must cut the shutdown short.
     pub(crate) async fn next(&mut self) -> bool {
         use futures_util::future::OptionFuture;
         let hangup = OptionFuture::from(self.hangup.as_mut().map(|hangup| hangup.recv()));
@@ -40,13 +40,15 @@ impl Signals {
             _ = self.terminate.recv() => true,
             Some(_) = hangup => true,
         };
-        // Stop listening for SIGHUP. Its handler stays installed, so a later SIGHUP does not interrupt the shutdown.
+        // Stop listening for SIGHUP. Its handler stays installed, so a later SIGHUP does not
+        // interrupt the shutdown.
         self.hangup = None;
         needs_drain
     }
 }
 
-/// Whether SIGHUP is known not to be ignored, as it is under `nohup`. Only Linux tells that without unsafe code.
+/// Whether SIGHUP is known not to be ignored, as it is under `nohup`. Only Linux tells that without
+/// unsafe code.
 #[cfg(unix)]
 fn hangup_would_kill() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();

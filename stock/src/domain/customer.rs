@@ -17,9 +17,10 @@ pub(crate) struct CustomerRow {
 impl CustomerRow {
     /// The row that a replacement adds for this revision of an order's cart.
     ///
-    /// Two replacements of a new order may have no record in common, so row locks cannot order them. If they miss each
-    /// other, both add the same revision, and the primary key rejects the slower one. The row belongs to neither a real
-    /// order nor a real customer, so older versions never read it.
+    /// Two replacements of a new order may have no record in common, so row locks cannot order
+    /// them. If they miss each other, both add the same revision, and the primary key rejects the
+    /// slower one. The row belongs to neither a real order nor a real customer, so older versions
+    /// never read it.
     pub(crate) fn revision(order_id: &OrderId, position: u64) -> Self {
         Self {
             order_id: order_id.of_revisions(),
@@ -33,8 +34,8 @@ impl CustomerRow {
 /// A check of a limit that has let a request pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Check {
-    /// Counts the checks of the customer from 1. Two transactions that miss each other's units choose the same number,
-    /// so only one of them can commit.
+    /// Counts the checks of the customer from 1. Two transactions that miss each other's units
+    /// choose the same number, so only one of them can commit.
     pub(crate) turn: u64,
     pub(crate) product_id: Id,
     pub(crate) limit: u64,

@@ -13,7 +13,8 @@ pub struct Held {
 }
 
 impl Held {
-    /// The held units after an order's `operation`. `None` if the order holds fewer units than requested.
+    /// The held units after an order's `operation`. `None` if the order holds fewer units than
+    /// requested.
     pub(super) fn apply(self, operation: Operation, units: u64) -> Option<Self> {
         let Self { locked, reserved } = self;
         Some(match operation {
@@ -49,7 +50,8 @@ impl Held {
         }
     }
 
-    /// Says how many units an order has for `operation`, and what to do if its units are in another state.
+    /// Says how many units an order has for `operation`, and what to do if its units are in another
+    /// state.
     pub(super) fn shortage(self, operation: Operation) -> String {
         let Self { locked, reserved } = self;
         match operation {

@@ -1,12 +1,14 @@
-//! The units that orders hold, and the effect of a change on levels and holds. Arithmetic without I/O, for all
-//! repositories.
+//! The units that orders hold, and the effect of a change on levels and holds. Arithmetic without
+//! I/O, for all repositories.
 //!
-//! A lock with an order id opens a hold, or adds to one. From then on, operations with this order id move only units of
-//! its hold: unlock and reserve take its locked units, release and deduct its reserved ones. Operations without an
-//! order id cannot take units of open holds. `add` and `reset` ignore holds, even if they name an order.
+//! A lock with an order id opens a hold, or adds to one. From then on, operations with this order
+//! id move only units of its hold: unlock and reserve take its locked units, release and deduct its
+//! reserved ones. Operations without an order id cannot take units of open holds. `add` and `reset`
+//! ignore holds, even if they name an order.
 //!
-//! A hold may expire while it has locked units. It ends only when a request has unlocked them ([`Hold::expire`]), so a
-//! payment that commits before that still counts. The order keeps its paid units. A later lock opens the hold again.
+//! A hold may expire while it has locked units. It ends only when a request has unlocked them
+//! ([`Hold::expire`]), so a payment that commits before that still counts. The order keeps its paid
+//! units. A later lock opens the hold again.
 
 use std::time::SystemTime;
 
@@ -73,8 +75,8 @@ pub struct Hold {
     pub state: HoldState,
     /// When the locked units expire.
     pub expiry: Expiry,
-    /// Whether its locked units have expired, and since then neither this record nor the whole order was locked again.
-    /// Units that were paid by then are still held.
+    /// Whether its locked units have expired, and since then neither this record nor the whole
+    /// order was locked again. Units that were paid by then are still held.
     pub lapsed: bool,
 }
 
@@ -88,9 +90,9 @@ impl Hold {
         }
     }
 
-    /// Returns the request that unlocks the expired units. It is applied only once, even if several instances send
-    /// it. If the hold has changed meanwhile, it is rejected with [`Refusal::HoldChanged`]. `None` for a hold that does
-    /// not expire.
+    /// Returns the request that unlocks the expired units. It is applied only once, even if several
+    /// instances send it. If the hold has changed meanwhile, it is rejected with
+    /// [`Refusal::HoldChanged`]. `None` for a hold that does not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
         Self::expire_together(std::slice::from_ref(self))
@@ -100,9 +102,9 @@ impl Hold {
     pub(crate) fn expire_together(holds: &[Self]) -> Option<Request> {
         let first = holds.first()?;
         let (id, ended_at) = (first.id?, first.ends_at()?);
-        // For a single hold, put the number of locked units into the request id, as older versions of this program do.
-        // If an old and a new instance both expire the hold, they use the same id. The second request then counts as a
-        // retry, so the units are unlocked only once.
+        // For a single hold, put the number of locked units into the request id, as older versions
+        // of this program do. If an old and a new instance both expire the hold, they use the same
+        // id. The second request then counts as a retry, so the units are unlocked only once.
         let request_id = match holds.len() {
             1 => RequestId::of_expiry(id, ended_at, first.held.locked),
             count => RequestId::of_expiry(id, ended_at, format_args!("x{count}")),
@@ -221,8 +223,8 @@ impl Hold {
     }
 }
 
-/// Applies a change to the levels of a record, to the sum of its open holds, and to the hold of the order, if one is
-/// named.
+/// Applies a change to the levels of a record, to the sum of its open holds, and to the hold of the
+/// order, if one is named.
 pub(crate) fn apply(
     row: &StockRow,
     hold: Option<&Hold>,
@@ -249,9 +251,9 @@ pub(crate) fn apply(
     if change.is_mark() {
         return Ok((before, row.held, None));
     }
-    // Check the units that this order holds before the totals of the stock record, because the first check gives the
-    // more precise error. For example, if the order's lock has expired, both checks fail, but only the hold shows that
-    // it expired.
+    // Check the units that this order holds before the totals of the stock record, because the
+    // first check gives the more precise error. For example, if the order's lock has expired, both
+    // checks fail, but only the hold shows that it expired.
     let hold = Hold::after(hold, row.record.id, order_id, change)?;
     if change.is_extension() {
         return Ok((before, row.held, Some(hold)));
@@ -261,9 +263,9 @@ pub(crate) fn apply(
         .held
         .apply(operation, quantity.get())
         .filter(|held| held.is_part_of(levels));
-    // `row.held` is the sum of the units that all orders hold in this record. Report an overflow if the change cannot
-    // be applied to that sum. Only a damaged row causes this, because the sum includes this order's hold, which has
-    // just passed the same change.
+    // `row.held` is the sum of the units that all orders hold in this record. Report an overflow if
+    // the change cannot be applied to that sum. Only a damaged row causes this, because the sum
+    // includes this order's hold, which has just passed the same change.
     let held = held.ok_or(LevelsError::Overflow {
         stock: levels.stock(),
         quantity: MAX_INTEGER,
@@ -272,8 +274,8 @@ pub(crate) fn apply(
 }
 
 impl Change {
-    /// The order whose hold must be read before this change, if there is one. `add` and `reset` move no units of
-    /// orders.
+    /// The order whose hold must be read before this change, if there is one. `add` and `reset`
+    /// move no units of orders.
     #[must_use]
     pub fn hold_of(&self) -> Option<&OrderId> {
         self.order_id

@@ -1,11 +1,11 @@
 //! A hold with its totals: what has become of its units.
 //!
-//! An order remembers its expired units as *lost*, so that a late payment can take them again. A new lock of the variant
-//! makes up for lost units, in whichever warehouse it happens.
+//! An order remembers its expired units as *lost*, so that a late payment can take them again. A
+//! new lock of the variant makes up for lost units, in whichever warehouse it happens.
 //!
-//! A transaction may write only the holds of the records that it has locked. Suppose two units expire in warehouse 0, and
-//! the order locks one again in warehouse 1. The first hold keeps `lost = 2`, and the second gets `replaced = 1`.
-//! [`lost_units`] subtracts: one unit is still lost.
+//! A transaction may write only the holds of the records that it has locked. Suppose two units
+//! expire in warehouse 0, and the order locks one again in warehouse 1. The first hold keeps `lost
+//! = 2`, and the second gets `replaced = 1`. [`lost_units`] subtracts: one unit is still lost.
 
 use crate::domain::hold::{Hold, HoldState};
 use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
@@ -23,7 +23,8 @@ pub(crate) struct HoldRow {
     pub(crate) totals: Option<Totals>,
     /// The total of all locks that are known.
     pub(crate) ordered: u64,
-    /// Whether a lock of the whole order may have written the hold. That fixes the order's customer.
+    /// Whether a lock of the whole order may have written the hold. That fixes the order's
+    /// customer.
     pub(crate) is_placed: bool,
 }
 
@@ -64,7 +65,8 @@ impl From<Hold> for HoldRow {
 }
 
 impl HoldRow {
-    /// The row after a change that has made `hold`. `before` has the order's holds of that variant, sorted by warehouse.
+    /// The row after a change that has made `hold`. `before` has the order's holds of that variant,
+    /// sorted by warehouse.
     pub(super) fn after(before: &[&Self], hold: Hold, product_id: Id, change: &Change) -> Self {
         let index = before.iter().position(|row| row.hold.key == hold.key);
         let mut row = match index {
@@ -111,7 +113,8 @@ impl HoldRow {
         }
     }
 
-    /// Whether the hold has paid units, or has had some. Without totals, a closed hold may have been shipped.
+    /// Whether the hold has paid units, or has had some. Without totals, a closed hold may have
+    /// been shipped.
     pub(super) fn may_be_paid(&self) -> bool {
         let was_shipped = self
             .totals
@@ -127,7 +130,8 @@ impl HoldRow {
 }
 
 impl Totals {
-    /// The totals after a change that is no lock. `None` if one of them would be too large for JSON.
+    /// The totals after a change that is no lock. `None` if one of them would be too large for
+    /// JSON.
     fn after(mut self, change: &Change) -> Option<Self> {
         let units = change.quantity.get();
         let total = match change.operation {
@@ -145,7 +149,8 @@ impl Totals {
     }
 }
 
-/// The lost units of each hold. `holds` are those of one order and one variant. Unknown totals count as 0.
+/// The lost units of each hold. `holds` are those of one order and one variant. Unknown totals
+/// count as 0.
 pub(super) fn lost_units(holds: &[&HoldRow]) -> Vec<u64> {
     let totals = |row: &HoldRow| row.totals.unwrap_or_default();
     let mut lost: Vec<_> = holds.iter().map(|row| totals(row).lost).collect();
@@ -164,7 +169,8 @@ pub(super) fn lost_units(holds: &[&HoldRow]) -> Vec<u64> {
     lost
 }
 
-/// Says in words what has become of the order with these holds. `None` if all its units are still locked.
+/// Says in words what has become of the order with these holds. `None` if all its units are still
+/// locked.
 pub(crate) fn history(holds: &[HoldRow]) -> Option<String> {
     if holds.is_empty() {
         return Some("the order is unknown".to_owned());

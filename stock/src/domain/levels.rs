@@ -1,6 +1,7 @@
 //! The levels of a stock record and the seven transitions between them.
 //!
-//! All rules about moving units are here, as arithmetic without I/O. Every repository calls these functions.
+//! All rules about moving units are here, as arithmetic without I/O. Every repository calls these
+//! functions.
 
 use crate::domain::code::Code;
 use crate::domain::operation::{InvalidQuantity, MAX_INTEGER, Operation, Quantity};
@@ -8,8 +9,8 @@ use crate::failpoint::planted;
 
 /// The units of a record, by state.
 ///
-/// `stock` = `available` + `locked` + `reserved`, each between 0 and 2^53 − 1. This always holds: the stock is not
-/// stored but calculated, and each constructor checks the sum.
+/// `stock` = `available` + `locked` + `reserved`, each between 0 and 2^53 − 1. This always holds:
+/// the stock is not stored but calculated, and each constructor checks the sum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct StockLevels {
     available: u64,
@@ -38,7 +39,8 @@ impl StockLevels {
         })
     }
 
-    /// Levels from stored figures, including the stock. `None` if they do not add up or are too large.
+    /// Levels from stored figures, including the stock. `None` if they do not add up or are too
+    /// large.
     #[must_use]
     pub fn from_figures(stock: u64, available: u64, locked: u64, reserved: u64) -> Option<Self> {
         Self::new(available, locked, reserved)

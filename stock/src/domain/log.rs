@@ -77,7 +77,8 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Whether this entry was written for a change that asked for the same, in a request with this fingerprint.
+    /// Whether this entry was written for a change that asked for the same, in a request with this
+    /// fingerprint.
     pub(crate) fn is_of(&self, change: &Change, fingerprint: Option<&str>) -> bool {
         self.change.is_of(change) && self.note == change.note_in(fingerprint)
     }
@@ -133,8 +134,8 @@ impl From<NotedEntry> for LoggedEntry {
 pub struct LogSummary {
     /// The number of changes. The entry of version 0 is the creation, and is not counted.
     pub entries: u64,
-    /// The number of errors in the chain: an entry that does not begin where the previous one ended, a missing version,
-    /// or an entry under an older lease than before.
+    /// The number of errors in the chain: an entry that does not begin where the previous one
+    /// ended, a missing version, or an entry under an older lease than before.
     pub breaks: u64,
     /// The sum of all deducted units.
     pub deducted: u64,
@@ -179,8 +180,9 @@ pub struct Audit {
 }
 
 impl Audit {
-    /// Checks that log and holds explain the record. The entries must form one chain that ends with the present levels,
-    /// with an entry for each version that was not pruned. The holds must add up to the sum in the row.
+    /// Checks that log and holds explain the record. The entries must form one chain that ends with
+    /// the present levels, with an entry for each version that was not pruned. The holds must add
+    /// up to the sum in the row.
     ///
     /// # Errors
     ///

@@ -51,7 +51,8 @@ impl fmt::Display for Reason {
     }
 }
 
-/// The number of a document, such as a delivery note: 1 to 64 characters, without control characters.
+/// The number of a document, such as a delivery note: 1 to 64 characters, without control
+/// characters.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Reference(Arc<str>);
 

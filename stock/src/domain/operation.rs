@@ -116,8 +116,8 @@ impl Quantity {
     ///
     /// [`InvalidQuantity`] for zero units, except with a reset.
     pub fn for_operation(self, operation: Operation) -> Result<u64, InvalidQuantity> {
-        // Allow zero units only for a reset, which sets the stock to a counted number, and a shelf can be empty. All
-        // other operations move at least one unit.
+        // Allow zero units only for a reset, which sets the stock to a counted number, and a shelf
+        // can be empty. All other operations move at least one unit.
         let least = u64::from(operation != Operation::Reset);
         if self.0 < least {
             return Err(InvalidQuantity {

@@ -1,7 +1,7 @@
 //! Requests for whole orders: lock its lines, or move what it holds.
 //!
-//! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) applies them. They are turned
-//! into the seven operations while the rows are locked, and the log has those.
+//! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) applies them.
+//! They are turned into the seven operations while the rows are locked, and the log has those.
 
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -14,8 +14,8 @@ use crate::domain::request::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderRequest {
-    /// The repository applies the request only once under this id. A retry gets the first response, even
-    /// if the order has changed since.
+    /// The repository applies the request only once under this id. A retry gets the first
+    /// response, even if the order has changed since.
     pub request_id: RequestId,
     /// The order.
     pub order_id: OrderId,
@@ -25,13 +25,14 @@ pub struct OrderRequest {
     pub reason: Option<Reason>,
     /// The reference of each change.
     pub reference: Option<Reference>,
-    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. Not for a lock, an extension or a
-    /// cancellation.
+    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. Not for a lock,
+    /// an extension or a cancellation.
     pub lines: Option<Vec<OrderLine>>,
-    /// Only for a lock: 1 to 64 visible ASCII characters. The first lock of an order fixes its customer, or none.
+    /// Only for a lock: 1 to 64 visible ASCII characters. The first lock of an order fixes its
+    /// customer, or none.
     pub customer: Option<String>,
-    /// Only for a lock: its lines become all that the order has locked, and its expired units are given up. While nothing
-    /// is paid, such a lock may also give the order a customer.
+    /// Only for a lock: its lines become all that the order has locked, and its expired units are
+    /// given up. While nothing is paid, such a lock may also give the order a customer.
     pub replace: bool,
 }
 
@@ -39,15 +40,17 @@ pub struct OrderRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verb {
-    /// The order was placed: locks its lines, in addition to what it holds or [instead](OrderRequest::replace).
+    /// The order was placed: locks its lines, in addition to what it holds or
+    /// [instead](OrderRequest::replace).
     Lock {
         /// 1 to [`MAX_ORDER_RECORDS`] lines.
         lines: Vec<OrderLine>,
         /// When the holds of these lines expire, if they are not paid by then.
         expires_in: Option<ExpiresIn>,
     },
-    /// The order was paid: reserves all its locked units. Rejected if a hold has expired since the latest
-    /// [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks expired units again and pays them.
+    /// The order was paid: reserves all its locked units. Rejected if a hold has expired since the
+    /// latest [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks expired units
+    /// again and pays them.
     Reserve,
     /// The order was cancelled before it was paid: unlocks all its locked units.
     Unlock,
@@ -55,12 +58,13 @@ pub enum Verb {
     Release,
     /// The order was shipped: deducts all its reserved units.
     Deduct,
-    /// Sets when all its locked units expire, counted from now. Rejected like [`Reserve`](Self::Reserve).
+    /// Sets when all its locked units expire, counted from now. Rejected like
+    /// [`Reserve`](Self::Reserve).
     Extend(ExpiresIn),
     /// Shipped units came back, and are available again. Needs [`lines`](OrderRequest::lines).
     Return,
-    /// The order is over: unlocks its locked units, releases the paid ones, and gives up the expired ones. Succeeds for a
-    /// known order in any state.
+    /// The order is over: unlocks its locked units, releases the paid ones, and gives up the
+    /// expired ones. Succeeds for a known order in any state.
     Cancel,
 }
 
@@ -70,14 +74,16 @@ pub enum Verb {
 pub struct OrderLine {
     /// The variant.
     pub variant_id: Id,
-    /// 1 to [`MAX_WAREHOUSES`] warehouses. The first one that has the whole quantity gets the hold. A line that moves
-    /// units may have none: it then takes from all holds of the variant, the lowest warehouse first.
+    /// 1 to [`MAX_WAREHOUSES`] warehouses. The first one that has the whole quantity gets the
+    /// hold. A line that moves units may have none: it then takes from all holds of the
+    /// variant, the lowest warehouse first.
     pub warehouse_ids: Vec<Id>,
     /// The number of units.
     pub quantity: Quantity,
     /// A warehouse is passed over if fewer units would stay available there.
     pub keep: Option<Quantity>,
-    /// A lock is rejected if the customer would then have more units of the product. Other verbs ignore it.
+    /// A lock is rejected if the customer would then have more units of the product. Other verbs
+    /// ignore it.
     pub limit: Option<Quantity>,
 }
 

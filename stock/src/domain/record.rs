@@ -38,8 +38,8 @@ pub struct StockRow {
     pub held: Held,
     /// The version up to which the log has been pruned.
     pub pruned_version: u64,
-    /// Set while Redis accepts the orders of the record. It is a new random number each time that Redis loads the
-    /// record.
+    /// Set while Redis accepts the orders of the record. It is a new random number each time that
+    /// Redis loads the record.
     pub resident_epoch: Option<u64>,
 }
 

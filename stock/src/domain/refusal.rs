@@ -54,7 +54,8 @@ pub enum Refusal {
         "{quantity} units asked for, but no warehouse of `warehouse_ids` can give more than {most}"
     )]
     NoWarehouse { quantity: u64, most: u64 },
-    /// [`Inventory`](crate::Inventory) reports it as [`ErrorKind::LimitExceeded`](crate::ErrorKind::LimitExceeded).
+    /// [`Inventory`](crate::Inventory) reports it as
+    /// [`ErrorKind::LimitExceeded`](crate::ErrorKind::LimitExceeded).
     #[error(
         "the customer would have {units} units of product {product_id}, and the limit is {limit}"
     )]

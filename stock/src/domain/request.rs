@@ -19,8 +19,9 @@ pub(crate) use self::whole_order::{Movement, OrderKind, Portion, WholeOrder};
 /// One change or several, all or nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// The request is applied only once under this id. A retry gets the first response again. Other
-    /// changes under the same id are a conflict. This holds for as long as the log is kept.
+    /// The request is applied only once under this id. A retry gets the first response again.
+    /// Other changes under the same id are a conflict. This holds for as long as the log is
+    /// kept.
     pub request_id: RequestId,
     /// 1 to [`MAX_CHANGES`] changes, in this order. Several may concern the same record.
     pub changes: Vec<Change>,
@@ -29,8 +30,8 @@ pub struct Request {
     pub(crate) order: Option<Box<WholeOrder>>,
 }
 
-/// Which resident records a request may change in the database. Only the resident repository may change them, because
-/// it also updates Redis.
+/// Which resident records a request may change in the database. Only the resident repository may
+/// change them, because it also updates Redis.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ResidentAccess {
     Denied,
@@ -94,7 +95,8 @@ impl Request {
         self.changes.iter().try_for_each(Change::check)
     }
 
-    /// The records of the request, sorted and without duplicates. All transactions lock rows in this order.
+    /// The records of the request, sorted and without duplicates. All transactions lock rows in
+    /// this order.
     #[must_use]
     pub fn keys(&self) -> Vec<StockKey> {
         let mut keys = Vec::with_capacity(self.changes.len());
@@ -119,7 +121,8 @@ impl Request {
         Some(&self.order.as_ref()?.kind)
     }
 
-    /// Whether the request has no changes of its own, because they follow from the holds of its order.
+    /// Whether the request has no changes of its own, because they follow from the holds of its
+    /// order.
     pub(crate) fn follows_holds(&self) -> bool {
         self.order_kind().is_some_and(|kind| !kind.has_changes())
     }
@@ -134,7 +137,8 @@ impl Request {
         self.order_kind()?.customer()
     }
 
-    /// A digest of what the request asks for and its log entries do not show. `None` if they show everything.
+    /// A digest of what the request asks for and its log entries do not show. `None` if they show
+    /// everything.
     pub(crate) fn fingerprint(&self) -> Option<String> {
         self.order.as_ref()?.fingerprint(&self.changes)
     }

@@ -13,7 +13,8 @@ const QUOTED: usize = 40;
 
 /// Another name of a variant: 1 to 128 bytes of UTF-8, without control characters and outer spaces.
 ///
-/// SKUs are compared byte by byte. A variant has at most one. If it is renamed, its former SKUs still name it.
+/// SKUs are compared byte by byte. A variant has at most one. If it is renamed, its former SKUs
+/// still name it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Sku(Arc<str>);
 

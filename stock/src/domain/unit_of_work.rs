@@ -1,8 +1,8 @@
-//! Applies requests in memory, one after another, each all or nothing. Every repository does this between reading rows
-//! and writing them.
+//! Applies requests in memory, one after another, each all or nothing. Every repository does this
+//! between reading rows and writing them.
 //!
-//! The caller has locked the rows, or writes them only if they are still as they were read. This module uses neither
-//! databases nor locks.
+//! The caller has locked the rows, or writes them only if they are still as they were read. This
+//! module uses neither databases nor locks.
 
 mod changed;
 mod done;
@@ -33,7 +33,8 @@ pub(crate) use self::done::Done;
 pub(crate) use self::rejection::Rejected;
 pub use self::rejection::Rejection;
 
-/// The rows that were read, and their changes. A row that is not here does not exist in the database.
+/// The rows that were read, and their changes. A row that is not here does not exist in the
+/// database.
 #[derive(Debug, Clone, Default)]
 pub struct UnitOfWork {
     state: State,
@@ -45,7 +46,8 @@ pub struct UnitOfWork {
 }
 
 impl UnitOfWork {
-    /// Adds a row as it was read. Its changes are made under the lease with the token `fence`, or without a lease.
+    /// Adds a row as it was read. Its changes are made under the lease with the token `fence`, or
+    /// without a lease.
     pub fn put_row(&mut self, row: StockRow, fence: Option<u64>) {
         self.state.rows.insert(
             row.record.key,
@@ -68,8 +70,8 @@ impl UnitOfWork {
         self.state.put_customer_row(row);
     }
 
-    /// Sets the log entries of all requests that were applied earlier. Those of one request are together, in the order
-    /// of their position. Must be called before any request is decided.
+    /// Sets the log entries of all requests that were applied earlier. Those of one request are
+    /// together, in the order of their position. Must be called before any request is decided.
     pub(crate) fn put_logged(&mut self, entries: Vec<Entry>) {
         for (index, entry) in entries.iter().enumerate() {
             self.known
@@ -81,8 +83,8 @@ impl UnitOfWork {
         self.entries = entries;
     }
 
-    /// Applies a request completely or not at all. If it was applied before, it changes nothing and gets its first
-    /// response.
+    /// Applies a request completely or not at all. If it was applied before, it changes nothing and
+    /// gets its first response.
     pub(crate) fn decide(&mut self, request: &Request) -> Result<Done, Rejected> {
         let request_id = request.request_id.clone();
         let known = self.known.get(&request_id).cloned();
@@ -191,7 +193,8 @@ impl UnitOfWork {
         Err(Rejection::refused(key, reason))
     }
 
-    /// The records of the first response, from the entries that the log has under the id of the request.
+    /// The records of the first response, from the entries that the log has under the id of the
+    /// request.
     fn first_records(
         &self,
         request: &Request,
@@ -263,14 +266,15 @@ fn is_retry(request: &Request, entries: &[Entry]) -> bool {
     let fingerprint = request.fingerprint();
     let order = request.order.as_deref();
     let Some(order) = order.filter(|order| !matches!(order.kind, OrderKind::Lock { .. })) else {
-        // The request lists its own changes, and the log has one entry for each change. So it is a retry only if each
-        // change matches the entry at the same position.
+        // The request lists its own changes, and the log has one entry for each change. So it is a
+        // retry only if each change matches the entry at the same position.
         let mut both = entries.iter().zip(&request.changes);
         return entries.len() == request.changes.len()
             && both.all(|(entry, change)| entry.is_of(change, fingerprint.as_deref()));
     };
-    // The request acts on an existing order, as a payment does. Do not compare the records and quantities of the log
-    // entries. They depend on what the order held when the first request ran, and not only on the request.
+    // The request acts on an existing order, as a payment does. Do not compare the records and
+    // quantities of the log entries. They depend on what the order held when the first request ran,
+    // and not only on the request.
     entries.iter().all(|entry| match &fingerprint {
         Some(fingerprint) => {
             let asked = entry.note.asked.as_ref();
@@ -293,8 +297,8 @@ pub(crate) struct Changeset {
     pub(crate) customer_rows: Vec<CustomerRow>,
 }
 
-/// Everything that one transaction must write, as [`UnitOfWork::into_writes`] returns it to the repositories of other
-/// programs.
+/// Everything that one transaction must write, as [`UnitOfWork::into_writes`] returns it to the
+/// repositories of other programs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Writes {
     /// Rows that changed.

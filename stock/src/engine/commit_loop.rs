@@ -1,14 +1,14 @@
 //! The task that starts transactions, one at a time.
 //!
-//! Each transaction takes all waiting jobs that can begin, oldest first. A job that needs a lease waits for it. Others
-//! can always begin: the transaction locks their rows.
+//! Each transaction takes all waiting jobs that can begin, oldest first. A job that needs a lease
+//! waits for it. Others can always begin: the transaction locks their rows.
 //!
-//! If another process keeps the rows of a job locked, that process is probably frozen. Such jobs wait separately. Every
-//! few milliseconds a transaction tries them again, without waiting for any row. A job also pauses while such a process
-//! has one of its unique keys.
+//! If another process keeps the rows of a job locked, that process is probably frozen. Such jobs
+//! wait separately. Every few milliseconds a transaction tries them again, without waiting for any
+//! row. A job also pauses while such a process has one of its unique keys.
 //!
-//! A forwarded job never waits long, because the other jobs of its message would wait with it. It fails instead, and its
-//! sender runs it.
+//! A forwarded job never waits long, because the other jobs of its message would wait with it. It
+//! fails instead, and its sender runs it.
 
 mod queue;
 mod queued;
@@ -37,7 +37,8 @@ use crate::store::LockWait;
 use crate::store::conflict::Cause;
 use crate::timing::FORWARDED_LEASE_WAIT;
 
-/// The most changes in one transaction. A larger transaction takes longer, without raising the throughput.
+/// The most changes in one transaction. A larger transaction takes longer, without raising the
+/// throughput.
 const CHANGES_PER_TRANSACTION: usize = 2_000;
 
 /// How many jobs may wait.
@@ -45,8 +46,9 @@ const MAX_WAITING: usize = 32_768;
 
 /// The longest wait for more jobs before a transaction starts.
 ///
-/// The clients of one transaction get their responses at once, and often send their next requests at once. Without the
-/// wait, the fastest client would get a transaction of its own, and all others would wait behind it.
+/// The clients of one transaction get their responses at once, and often send their next requests
+/// at once. Without the wait, the fastest client would get a transaction of its own, and all others
+/// would wait behind it.
 const GATHER: Duration = Duration::from_micros(200);
 
 /// A job fails when it has lost this many leases.
@@ -112,7 +114,8 @@ impl CommitLoop {
         while !self.is_closing || !self.waiting.is_empty() || !self.transaction.is_empty() {
             tokio::select! {
                 biased;
-                // Ignore a transaction that has panicked. Its jobs were dropped, so their callers get `OutcomeUnknown`.
+                // Ignore a transaction that has panicked. Its jobs were dropped, so their callers
+                // get `OutcomeUnknown`.
                 Some(finished) = self.transaction.join_next() => if let Ok((selection, outcomes)) = finished {
                     self.finish(selection, outcomes);
                 },
@@ -166,7 +169,8 @@ impl CommitLoop {
         }
     }
 
-    /// Receives new jobs until as many wait as the last transaction had, or until `GATHER` has passed.
+    /// Receives new jobs until as many wait as the last transaction had, or until `GATHER` has
+    /// passed.
     async fn gather(&mut self) {
         let began = Instant::now();
         loop {
@@ -215,8 +219,8 @@ impl CommitLoop {
         selection
     }
 
-    /// Dequeues the jobs that can begin now: either the jobs with a stuck row, or the jobs without. Drops cancelled
-    /// jobs, and fails forwarded jobs that would have to wait long.
+    /// Dequeues the jobs that can begin now: either the jobs with a stuck row, or the jobs without.
+    /// Drops cancelled jobs, and fails forwarded jobs that would have to wait long.
     fn take_jobs(&mut self, rows: Rows, now: Instant) -> Selection {
         let mut jobs = Vec::new();
         let mut leases = Leases::new();
@@ -273,7 +277,8 @@ impl CommitLoop {
         admission
     }
 
-    /// Hands out the verdicts of a transaction. Jobs that could not begin go back to the front of the queue.
+    /// Hands out the verdicts of a transaction. Jobs that could not begin go back to the front of
+    /// the queue.
     fn finish(&mut self, finished: Selection, outcomes: Vec<Outcome>) {
         let is_retry = finished.lock_wait == LockWait::None;
         let mut tried = HashSet::new();
@@ -324,8 +329,8 @@ impl CommitLoop {
         }
     }
 
-    /// Requests a new lease with a token above `fence_floor`. Returns false if the job has lost too many leases, or if
-    /// `fence_floor` is larger than the lock manager accepts.
+    /// Requests a new lease with a token above `fence_floor`. Returns false if the job has lost too
+    /// many leases, or if `fence_floor` is larger than the lock manager accepts.
     fn replace_lease(&mut self, queued: &mut Queued, fence_floor: u64) -> bool {
         queued.lost_leases += 1;
         if queued.lost_leases >= MAX_LOST_LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
@@ -340,16 +345,18 @@ impl CommitLoop {
     /// Tells the waiting jobs how a request for a lease has ended.
     fn take_lease(&mut self, (key, response): Response) {
         match self.leases.accept(key, response) {
-            // Another instance of this service holds the record's lease. Let the jobs run without it, because the
-            // database's row locks keep instances apart. Jobs that arrived after `asked_at` must ask again: a program
-            // outside this service may have taken the lease since, and they must wait for such a holder.
+            // Another instance of this service holds the record's lease. Let the jobs run without
+            // it, because the database's row locks keep instances apart. Jobs that arrived after
+            // `asked_at` must ask again: a program outside this service may have taken the lease
+            // since, and they must wait for such a holder.
             Some(LeaseResponse::HeldByInstance { asked_at }) => {
                 self.waive_lease(key, |queued| queued.job.arrived <= asked_at);
             }
             Some(LeaseResponse::NoRecord) => {
-                // The record to be leased does not exist. A request for a whole order, such as a payment, names no
-                // record, so `key` was only a guess. Let it run without the lease: the transaction looks up the order's
-                // real records. All other jobs for this key fail with "not found".
+                // The record to be leased does not exist. A request for a whole order, such as a
+                // payment, names no record, so `key` was only a guess. Let it run without the
+                // lease: the transaction looks up the order's real records. All other jobs for this
+                // key fail with "not found".
                 self.waive_lease(key, |queued| queued.job.request.follows_holds());
                 self.fail_jobs(key, &Rejection::NotFound { key }.into(), |_| true);
             }
@@ -362,7 +369,8 @@ impl CommitLoop {
         }
     }
 
-    /// Lets the jobs that wait for the lease of `key` and match `applies` run without a lease, under row locks alone.
+    /// Lets the jobs that wait for the lease of `key` and match `applies` run without a lease,
+    /// under row locks alone.
     fn waive_lease(&mut self, key: StockKey, applies: impl Fn(&Queued) -> bool) {
         for queued in &mut self.waiting {
             if queued.job.lease == Some(key) && applies(queued) {
@@ -384,7 +392,8 @@ impl CommitLoop {
         }
     }
 
-    /// Releases all leases and rejects what has arrived in the meantime. Callers of `close` wait for the end of the channel.
+    /// Releases all leases and rejects what has arrived in the meantime. Callers of `close` wait
+    /// for the end of the channel.
     async fn close(mut self) {
         self.leases.release_all().await;
         self.arrivals.close();

@@ -15,7 +15,8 @@ use crate::store::conflict::Cause;
 /// Why a request failed.
 ///
 /// Nothing has changed, except perhaps after [`OutcomeUnknown`](Self::OutcomeUnknown) and
-/// [`ResidentUnknown`](Self::ResidentUnknown). The same request, retried under its id, is applied once.
+/// [`ResidentUnknown`](Self::ResidentUnknown). The same request, retried under its id, is applied
+/// once.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
@@ -41,7 +42,8 @@ pub enum RepositoryError {
     LocksUnavailable { source: LockError },
     #[error("the lease on {key} ended before the commit")]
     LeaseLost { key: StockKey },
-    /// A newer lease has written the record, and the request could not get a lease with a larger fencing token.
+    /// A newer lease has written the record, and the request could not get a lease with a larger
+    /// fencing token.
     #[error("the lease on {key} has token {fence}, but the record has the larger token {stored}")]
     StaleFence {
         key: StockKey,

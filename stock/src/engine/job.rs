@@ -7,7 +7,8 @@ use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{Request, ResidentAccess};
 
-/// A request, and what each layer needs to know of it. Other crates cannot name this type, so it may grow.
+/// A request, and what each layer needs to know of it. Other crates cannot name this type, so it
+/// may grow.
 #[derive(Debug, Clone)]
 pub struct Job {
     pub(crate) request: Arc<Request>,
@@ -21,7 +22,8 @@ pub struct Job {
     pub(crate) waits: Waits,
 }
 
-/// The conditions under which a forwarded job may commit. If a condition fails, the job goes back to its sender.
+/// The conditions under which a forwarded job may commit. If a condition fails, the job goes back
+/// to its sender.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Forwarded {
     /// The value that the forwarding fence must have at the commit.
@@ -31,8 +33,9 @@ pub(crate) struct Forwarded {
 }
 
 impl Job {
-    /// A change of a single record needs its lease. Baskets need none, because they lock their rows. Changes of resident
-    /// records need none either, so that a killed instance does not delay the others.
+    /// A change of a single record needs its lease. Baskets need none, because they lock their
+    /// rows. Changes of resident records need none either, so that a killed instance does not delay
+    /// the others.
     pub(crate) fn new(request: Request) -> Self {
         let keys = request.keys();
         let lease = match keys[..] {
@@ -53,8 +56,8 @@ impl Job {
         }
     }
 
-    /// Estimates how many changes the job adds to a transaction. For a whole order, the exact number depends on holds
-    /// that are not read yet.
+    /// Estimates how many changes the job adds to a transaction. For a whole order, the exact
+    /// number depends on holds that are not read yet.
     pub(crate) fn size(&self) -> usize {
         let lines = self.request.changes.len() + self.request.lines().len();
         lines.max(self.keys.len())

@@ -65,7 +65,8 @@ impl LeaseKeeper {
         }
     }
 
-    /// Waits for the result of a lease request. Returns `None` if no request is in flight. Cancel-safe.
+    /// Waits for the result of a lease request. Returns `None` if no request is in flight.
+    /// Cancel-safe.
     pub(super) async fn next_response(&mut self) -> Option<Response> {
         self.requests.join_next().await?.ok()
     }
@@ -75,7 +76,8 @@ impl LeaseKeeper {
         self.requests.try_join_next()?.ok()
     }
 
-    /// Notes the result of a lease request in the table. Returns the response unless the lease was granted.
+    /// Notes the result of a lease request in the table. Returns the response unless the lease was
+    /// granted.
     pub(super) fn accept(
         &mut self,
         key: StockKey,

@@ -14,11 +14,11 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// The pause before the second search of the log. It grows with each search.
 const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
 
-/// Returns whether the transaction that wrote these entries was committed. `None` if the database does not respond in
-/// time. `lost` is the error of the COMMIT.
+/// Returns whether the transaction that wrote these entries was committed. `None` if the database
+/// does not respond in time. `lost` is the error of the COMMIT.
 ///
-/// `entries` must be sorted by record and version. Each attempt locks the row of one entry. If another transaction
-/// keeps that row locked, the next attempt takes the next entry.
+/// `entries` must be sorted by record and version. Each attempt locks the row of one entry. If
+/// another transaction keeps that row locked, the next attempt takes the next entry.
 pub(super) async fn find_commit(
     store: &Store,
     entries: &[Entry],
@@ -45,13 +45,13 @@ pub(super) async fn find_commit(
     tokio::time::timeout(TIME_LIMIT, found).await.ok().flatten()
 }
 
-/// Returns whether all entries are in the log. One is not enough: after a rollback, another instance may have applied
-/// its request, and written the same entry.
+/// Returns whether all entries are in the log. One is not enough: after a rollback, another
+/// instance may have applied its request, and written the same entry.
 ///
-/// The lost transaction had written all its rows before COMMIT was sent. MySQL and MariaDB keep these rows locked until
-/// the transaction has ended, and release them only after others can see what was committed. A killed server locks them
-/// again until it has decided. So a transaction that has locked one of the rows sees the outcome. SQLite has a single
-/// lock for the whole file.
+/// The lost transaction had written all its rows before COMMIT was sent. MySQL and MariaDB keep
+/// these rows locked until the transaction has ended, and release them only after others can see
+/// what was committed. A killed server locks them again until it has decided. So a transaction that
+/// has locked one of the rows sees the outcome. SQLite has a single lock for the whole file.
 async fn are_logged(
     store: &Store,
     entries: &[LogEntry],
@@ -63,9 +63,9 @@ async fn are_logged(
     let ids: Vec<_> = firsts.map(|entry| entry.request_id.clone()).collect();
     let mut found = transaction.find_requests(&ids).await?;
     found.sort_unstable_by_key(|entry| (entry.key, entry.version));
-    // Rewrite the row unchanged and commit, before trusting the log entries that were found. The earlier COMMIT, whose
-    // response was lost, can be visible before it is on disk. Commits reach the disk in order, so when this commit
-    // returns, the earlier one is durable too.
+    // Rewrite the row unchanged and commit, before trusting the log entries that were found. The
+    // earlier COMMIT, whose response was lost, can be visible before it is on disk. Commits reach
+    // the disk in order, so when this commit returns, the earlier one is durable too.
     let touched: Vec<_> = rows.iter().map(|row| RowWrite::new(row, *row)).collect();
     transaction.write(&touched).await?;
     transaction.commit().await?;

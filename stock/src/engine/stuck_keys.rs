@@ -1,9 +1,11 @@
-//! When transactions must search for unique keys that a frozen process has inserted, and not committed.
+//! When transactions must search for unique keys that a frozen process has inserted, and not
+//! committed.
 //!
-//! Such a key is a request's id, a customer's turn, or a cart's revision. An insert of the same key waits, and with it
-//! all jobs of its transaction. After the first such wait, each transaction searches for its keys before it writes. A job
-//! with a taken key leaves the transaction, and tries again later. The search costs a round trip, so it ends when the
-//! frozen transaction must have ended.
+//! Such a key is a request's id, a customer's turn, or a cart's revision. An insert of the same key
+//! waits, and with it all jobs of its transaction. After the first such wait, each transaction
+//! searches for its keys before it writes. A job with a taken key leaves the transaction, and tries
+//! again later. The search costs a round trip, so it ends when the frozen transaction must have
+//! ended.
 
 use std::time::{Duration, Instant};
 
@@ -14,10 +16,12 @@ use crate::timing::LEASE;
 /// The pause before a job with a taken key tries again.
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// The longest time of one search. It needs a connection for reads, and slow reads may have all of them.
+/// The longest time of one search. It needs a connection for reads, and slow reads may have all of
+/// them.
 pub(super) const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long the search goes on after the last taken key. By then the server has ended a silent session.
+/// How long the search goes on after the last taken key. By then the server has ended a silent
+/// session.
 const SEARCH_TIME: Duration = LEASE.saturating_add(Duration::from_secs(1));
 
 /// Remembers when a transaction has last met a key of another transaction.

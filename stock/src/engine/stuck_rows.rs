@@ -47,16 +47,16 @@ impl StuckRows {
         is_due
     }
 
-    /// Notes the result of a retry, and returns the rows that are still stuck. A locked row whose version has changed
-    /// is only busy, because other transactions still commit to it.
+    /// Notes the result of a retry, and returns the rows that are still stuck. A locked row whose
+    /// version has changed is only busy, because other transactions still commit to it.
     pub(super) fn retried(
         &mut self,
         tried: &HashSet<StockKey>,
         locked: &Versions,
         now: Instant,
     ) -> Vec<StockKey> {
-        // Count the delay from the end of this retry. Otherwise slow retries would run back to back, and starve the
-        // jobs for other rows.
+        // Count the delay from the end of this retry. Otherwise slow retries would run back to
+        // back, and starve the jobs for other rows.
         self.retry_at = Some(now + RETRY_DELAY);
         self.versions
             .retain(|key, version| !tried.contains(key) || locked.get(key) == Some(version));
@@ -65,14 +65,15 @@ impl StuckRows {
     }
 }
 
-/// Tells a busy row from a stuck row by waiting for its lock in the database, one row at a time. If the lock is
-/// granted, no frozen process holds it.
+/// Tells a busy row from a stuck row by waiting for its lock in the database, one row at a time. If
+/// the lock is granted, no frozen process holds it.
 ///
-/// Versions alone cannot always tell. For example, the buyers of a sold-out article keep its row locked in turn, but
-/// all are rejected, so the version stays the same.
+/// Versions alone cannot always tell. For example, the buyers of a sold-out article keep its row
+/// locked in turn, but all are rejected, so the version stays the same.
 pub(super) struct RowWaiter {
     store: Arc<Store>,
-    /// The task that waits for a row. It returns the row's key if the database has granted the lock.
+    /// The task that waits for a row. It returns the row's key if the database has granted the
+    /// lock.
     pub(super) task: JoinSet<Option<StockKey>>,
 }
 
@@ -82,8 +83,9 @@ impl RowWaiter {
         Self { store, task }
     }
 
-    /// Spawns a task that waits for the lock of a random row of `stuck`. Does nothing if such a task exists already.
-    /// Also does nothing if the store has only one write connection, because the wait would block all other writes.
+    /// Spawns a task that waits for the lock of a random row of `stuck`. Does nothing if such a
+    /// task exists already. Also does nothing if the store has only one write connection, because
+    /// the wait would block all other writes.
     pub(super) fn wait_for_one_of(&mut self, stuck: &[StockKey]) {
         let may_wait = self.task.is_empty() && self.store.has_several_write_connections();
         if may_wait && let Some(&key) = stuck.choose(&mut rand::rng()) {
@@ -97,7 +99,8 @@ impl RowWaiter {
         }
     }
 
-    /// Returns the row that the task was able to lock, if the task has finished since the last call.
+    /// Returns the row that the task was able to lock, if the task has finished since the last
+    /// call.
     pub(super) fn freed_row(&mut self) -> Option<StockKey> {
         self.task.try_join_next()?.ok()?
     }

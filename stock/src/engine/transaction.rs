@@ -1,8 +1,8 @@
 //! Many jobs in one transaction: lock and read, write, commit.
 //!
-//! The transaction locks the rows of its jobs in the order of their keys, so two transactions cannot deadlock. It applies
-//! the requests in memory, one after another, writes each row once, and adds each change to the log. If a request is
-//! rejected, the others still succeed.
+//! The transaction locks the rows of its jobs in the order of their keys, so two transactions
+//! cannot deadlock. It applies the requests in memory, one after another, writes each row once, and
+//! adds each change to the log. If a request is rejected, the others still succeed.
 
 #[cfg(feature = "failpoints")]
 mod planted;
@@ -16,7 +16,8 @@ use std::time::Instant;
 use redlock::Lease;
 use tokio::time::timeout;
 
-// With the feature `failpoints`, use `planted` instead of `steps`. It wraps each step, so that tests can inject bugs.
+// With the feature `failpoints`, use `planted` instead of `steps`. It wraps each step, so that
+// tests can inject bugs.
 #[cfg(feature = "failpoints")]
 use self::planted as steps_in_use;
 #[cfg(not(feature = "failpoints"))]
@@ -44,10 +45,11 @@ pub(super) enum Outcome {
     Decided(Verdict),
     /// Other transactions keep these rows locked. Each has the version from the last read.
     RowsLocked(Vec<(StockKey, u64)>),
-    /// Another transaction has inserted a unique key that the job needs, and may not have ended yet.
+    /// Another transaction has inserted a unique key that the job needs, and may not have ended
+    /// yet.
     KeyTaken,
-    /// The job's lease ended before the commit, or a newer lease has written the row. The job needs a new lease with a
-    /// token above `fence_floor`, and fails with `error` if it may not retry.
+    /// The job's lease ended before the commit, or a newer lease has written the row. The job needs
+    /// a new lease with a token above `fence_floor`, and fails with `error` if it may not retry.
     NeedsLease {
         fence_floor: u64,
         error: RepositoryError,
@@ -154,8 +156,8 @@ impl Batch<'_, '_> {
         self.wait_for(Wait::Commit);
         match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
-            // Return the plain error if the transaction has changed no stock, because then it does not matter whether
-            // the COMMIT took effect.
+            // Return the plain error if the transaction has changed no stock, because then it does
+            // not matter whether the COMMIT took effect.
             Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
             Err(StoreError::Unknown(error)) => {
                 let Some(was_committed) = find_commit(self.store, &entries, &error).await else {
@@ -175,8 +177,8 @@ impl Batch<'_, '_> {
         Ok(verdicts)
     }
 
-    /// Locks the rows, applies the jobs, and writes the changes. Returns the verdicts, and the new log entries if a
-    /// commit is needed.
+    /// Locks the rows, applies the jobs, and writes the changes. Returns the verdicts, and the new
+    /// log entries if a commit is needed.
     async fn write(
         &mut self,
         transaction: &mut Transaction,
@@ -193,10 +195,11 @@ impl Batch<'_, '_> {
             if verdicts.iter().all(Result::is_err) {
                 return Ok((verdicts, None));
             }
-            // A job has succeeded without changing a row, for example a retry whose first attempt is already in the
-            // log. Rewrite one row unchanged, so that this commit must wait for the disk. The first attempt's commit
-            // can be visible before it is on disk, but commits reach the disk in order. So the retry never confirms a
-            // change that a crash could still undo.
+            // A job has succeeded without changing a row, for example a retry whose first attempt
+            // is already in the log. Rewrite one row unchanged, so that this commit must wait for
+            // the disk. The first attempt's commit can be visible before it is on disk, but commits
+            // reach the disk in order. So the retry never confirms a change that a crash could
+            // still undo.
             changeset
                 .rows
                 .extend(any_row.map(|row| RowWrite::new(&row, row)));
@@ -210,10 +213,12 @@ impl Batch<'_, '_> {
         Ok((verdicts, Some(entries)))
     }
 
-    /// Removes the jobs whose inserts would wait for another transaction. A removed job leaves its units to a job that
-    /// was rejected, which then inserts keys too. So the search is repeated until it removes no job.
+    /// Removes the jobs whose inserts would wait for another transaction. A removed job leaves its
+    /// units to a job that was rejected, which then inserts keys too. So the search is repeated
+    /// until it removes no job.
     ///
-    /// A search that fails or is slow is given up, because rows are locked meanwhile. The unique keys still keep the data correct.
+    /// A search that fails or is slow is given up, because rows are locked meanwhile. The unique
+    /// keys still keep the data correct.
     async fn remove_jobs_with_taken_keys(&mut self, locked: &Locked) {
         loop {
             let (_, changeset) = self.decide(locked.clone());
@@ -234,8 +239,8 @@ impl Batch<'_, '_> {
         for row in locked.rows {
             let lease = self.leases.get(&row.record.key);
             let token = lease.map(|lease| lease.fence().get());
-            // Ignore the fencing token of a stale lease, which is smaller than the token in the row. The row then keeps
-            // its token.
+            // Ignore the fencing token of a stale lease, which is smaller than the token in the
+            // row. The row then keeps its token.
             work.put_row(row, token.filter(|token| *token >= row.fence));
         }
         for hold in locked.holds {
@@ -252,7 +257,8 @@ impl Batch<'_, '_> {
         (verdicts.collect(), work.finish())
     }
 
-    /// Records what each job waits for from now on. The service logs these waits if a request is slow.
+    /// Records what each job waits for from now on. The service logs these waits if a request is
+    /// slow.
     fn wait_for(&self, wait: Wait) {
         self.jobs().for_each(|job| job.waits.begin(wait));
     }
@@ -261,8 +267,8 @@ impl Batch<'_, '_> {
         self.members.iter().map(|member| member.job)
     }
 
-    /// Returns the fence value that the first forwarded job expects. After the first round trip, all forwarded jobs
-    /// that remain in the batch expect the same value.
+    /// Returns the fence value that the first forwarded job expects. After the first round trip,
+    /// all forwarded jobs that remain in the batch expect the same value.
     fn fence(&self) -> Option<u64> {
         self.jobs().find_map(|job| Some(job.forwarded?.fence))
     }
@@ -275,8 +281,8 @@ impl Batch<'_, '_> {
         keys
     }
 
-    /// Removes each job for which `outcome` returns a value, and stores that outcome. Returns whether any job was
-    /// removed.
+    /// Removes each job for which `outcome` returns a value, and stores that outcome. Returns
+    /// whether any job was removed.
     fn remove(&mut self, outcome: impl Fn(&Job) -> Option<Outcome>) -> bool {
         let before = self.members.len();
         self.members.retain_mut(|member| {

@@ -10,7 +10,8 @@ use crate::store::conflict::Cause;
 /// The records after a job, or why it was not done.
 pub(crate) type Verdict = Result<Done, Failure>;
 
-/// Why a job was not done. Other crates cannot name this type, so it may grow. They see a [`RepositoryError`].
+/// Why a job was not done. Other crates cannot name this type, so it may grow. They see a
+/// [`RepositoryError`].
 #[derive(Debug, Clone)]
 pub enum Failure {
     /// The stock does not allow the request.
@@ -19,7 +20,8 @@ pub enum Failure {
         rejection: Rejection,
         /// The index of the rejected change, if a single change has caused the rejection.
         line: Option<usize>,
-        /// The committed records of the job, at least as new as the rejection. Empty if they are not known.
+        /// The committed records of the job, at least as new as the rejection. Empty if they are
+        /// not known.
         records: Vec<StockRecord>,
     },
     /// A request for a whole order must be sent again, and lock these records too.
@@ -29,15 +31,16 @@ pub enum Failure {
         /// The records of its holds.
         keys: Vec<StockKey>,
     },
-    /// A forwarded job was not applied, because it named a different value of the forwarding fence. Contains the
-    /// current value.
+    /// A forwarded job was not applied, because it named a different value of the forwarding fence.
+    /// Contains the current value.
     OtherFence(u64),
     /// The request is invalid, or a server has failed.
     Error(RepositoryError),
 }
 
 impl Failure {
-    /// Converts a rejection into a failure. `records` are the job's records at the time of the rejection.
+    /// Converts a rejection into a failure. `records` are the job's records at the time of the
+    /// rejection.
     pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
         match rejected.rejection {
             Rejection::OrderChanged { order_id, keys } => Self::NeedsRows { order_id, keys },

@@ -1,7 +1,7 @@
 //! What a request has waited for, and for how long. The service logs that for a slow request.
 //!
-//! The service runs each handler in a [scope](Waits::scope). A job that is made there takes the handle along, so the calls
-//! between the handler and the job need no further argument.
+//! The service runs each handler in a [scope](Waits::scope). A job that is made there takes the
+//! handle along, so the calls between the handler and the job need no further argument.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ tokio::task_local! {
     static CURRENT: Waits;
 }
 
-/// What a request can wait for. The log has these names in lower case, and docs/monitoring.md explains them.
+/// What a request can wait for. The log has these names in lower case, and docs/monitoring.md
+/// explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wait {
     Client,

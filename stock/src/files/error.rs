@@ -52,8 +52,8 @@ pub(crate) struct Problem {
     pub(crate) topic: Option<Topic>,
 }
 
-/// What warnings have in common although each cause names another record or line. Many warnings with one topic share a
-/// message.
+/// What warnings have in common although each cause names another record or line. Many warnings
+/// with one topic share a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Topic {
     SimilarRow,

@@ -1,9 +1,10 @@
 //! Applies the rows of a file to the inventory.
 //!
-//! An import compares its file with the inventory twice, in batches that `batches` looks up. The first pass, `survey`,
-//! finds what a row alone does not show: invalid rows further down, `repeats`, `lookalikes` and `absent` records. The
-//! second pass, [`Import`], makes the `plan` of each row and adds `warnings`, and `writer` applies the plans. Absent
-//! records come last. The plans of a `delivery` add their units, unless their records are `incomplete`.
+//! An import compares its file with the inventory twice, in batches that `batches` looks up. The
+//! first pass, `survey`, finds what a row alone does not show: invalid rows further down,
+//! `repeats`, `lookalikes` and `absent` records. The second pass, [`Import`], makes the `plan` of
+//! each row and adds `warnings`, and `writer` applies the plans. Absent records come last. The
+//! plans of a `delivery` add their units, unless their records are `incomplete`.
 
 mod absent;
 mod batches;
@@ -160,15 +161,16 @@ impl<'a> Import<'a> {
             if !self.file.options.regroup || found.other_product.is_none() {
                 return Ok(Outcome::Existing);
             }
-            // Drop the row's quantities, because with `--create-only` an existing record may only move to another
-            // product.
+            // Drop the row's quantities, because with `--create-only` an existing record may only
+            // move to another product.
             found.row.quantity = None;
             found.row.expected = None;
         }
         plan::decide(self.inventory, self.file, found).await
     }
 
-    /// The warning for a row that may have further units of its record, such as those of another shelf.
+    /// The warning for a row that may have further units of its record, such as those of another
+    /// shelf.
     fn similar_row(&self, entry: &Entry<Found>) -> Option<Problem> {
         let Verdict::Similar { first } = self.survey.verdicts.get(&entry.line)? else {
             return None;

@@ -1,8 +1,9 @@
 //! Turns a file into rows of checked values. It needs no database.
 //!
-//! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and `columns`, `file`, `reader`,
-//! `rows` and `cells` (values). `number`, `escape`, `quantity_words`, `sku_lists` and `sums` judge single cells. `unnamed`
-//! has the advice for rows without a SKU, and `places` for warehouses that are not read.
+//! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and
+//! `columns`, `file`, `reader`, `rows` and `cells` (values). `number`, `escape`, `quantity_words`,
+//! `sku_lists` and `sums` judge single cells. `unnamed` has the advice for rows without a SKU, and
+//! `places` for warehouses that are not read.
 
 mod cells;
 pub(super) mod columns;

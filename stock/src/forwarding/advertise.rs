@@ -41,18 +41,20 @@ impl Advertised {
         })
     }
 
-    /// The local address from which the database is reached. Other instances are probably in that network too.
+    /// The local address from which the database is reached. Other instances are probably in that
+    /// network too.
     ///
-    /// A database behind a sidecar or a socket is reached over the loopback, although other instances may be on other
-    /// machines. In that case, returns the local address from which a lock node is reached. If the lock nodes are local
-    /// too, returns the loopback address.
+    /// A database behind a sidecar or a socket is reached over the loopback, although other
+    /// instances may be on other machines. In that case, returns the local address from which a
+    /// lock node is reached. If the lock nodes are local too, returns the loopback address.
     async fn own_ip(&self, config: &Config) -> Option<IpAddr> {
         let loopback = match self.bound {
             SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
             SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
         };
         let (hosts, mut fallback) = match &config.database {
-            // Use the loopback address, because all instances that share an SQLite file are on one machine.
+            // Use the loopback address, because all instances that share an SQLite file are on one
+            // machine.
             DatabaseUrl::Sqlite(_) => return Some(loopback),
             DatabaseUrl::MySql(url) if url.options.get_socket().is_some() => {
                 (Vec::new(), Some(loopback))
@@ -73,8 +75,8 @@ impl Advertised {
         for (host, port) in servers {
             match self.ip_towards(&host, port).await {
                 Some(ip) if !ip.to_canonical().is_loopback() => return Some(ip),
-                // Try the next server if this one is local, or if its name does not resolve, as may happen while it is
-                // down.
+                // Try the next server if this one is local, or if its name does not resolve, as may
+                // happen while it is down.
                 local_or_unknown => fallback = fallback.or(local_or_unknown),
             }
         }
@@ -87,11 +89,12 @@ impl Advertised {
             let any: IpAddr = match server {
                 SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
                 SocketAddr::V6(_) if self.bound.is_ipv6() => Ipv6Addr::UNSPECIFIED.into(),
-                // Skip IPv6 servers, because other instances cannot reach a listener on 0.0.0.0 over IPv6.
+                // Skip IPv6 servers, because other instances cannot reach a listener on 0.0.0.0
+                // over IPv6.
                 SocketAddr::V6(_) => continue,
             };
-            // Connect a UDP socket to learn which local address leads to the server. That only chooses a route, and
-            // sends nothing.
+            // Connect a UDP socket to learn which local address leads to the server. That only
+            // chooses a route, and sends nothing.
             let socket = UdpSocket::bind((any, 0)).await.ok()?;
             if socket.connect(server).await.is_ok() {
                 return Some(socket.local_addr().ok()?.ip());
@@ -101,7 +104,8 @@ impl Advertised {
     }
 }
 
-/// The host and the port of a lock node, or of the first server in its URL. `None` for a Unix socket.
+/// The host and the port of a lock node, or of the first server in its URL. `None` for a Unix
+/// socket.
 fn node_address(url: &str) -> Option<(String, u16)> {
     let (_, rest) = url.split_once("://")?;
     let hosts = rest.split(['/', '?']).next()?.rsplit('@').next()?;

@@ -1,8 +1,10 @@
-//! Decides which requests go to the writer, from the recent requests of this instance. No I/O, no clock.
+//! Decides which requests go to the writer, from the recent requests of this instance. No I/O, no
+//! clock.
 //!
-//! A record is *busy* if several requests have named it within the last seconds. Requests with a busy record are
-//! forwarded. Other requests run locally, unless many baskets mix busy and quiet records. The writer then locks quiet
-//! records too, so a local transaction would mostly wait for the writer's row locks.
+//! A record is *busy* if several requests have named it within the last seconds. Requests with a
+//! busy record are forwarded. Other requests run locally, unless many baskets mix busy and quiet
+//! records. The writer then locks quiet records too, so a local transaction would mostly wait for
+//! the writer's row locks.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

@@ -1,13 +1,14 @@
 //! Elects the writer: the one instance that has the lease `lock:product_stock:writer:{shop}`.
 //!
-//! The election runs in the background, and only while this instance has requests for busy records. No request waits
-//! for it. The lease decides only where requests run. Two writers at once are slower, but the stock stays correct.
+//! The election runs in the background, and only while this instance has requests for busy records.
+//! No request waits for it. The lease decides only where requests run. Two writers at once are
+//! slower, but the stock stays correct.
 //!
-//! `{shop}` is a random number in the table `stock_facts`. So the name is the same on every node of a database cluster,
-//! and differs between shops that share lock nodes.
+//! `{shop}` is a random number in the table `stock_facts`. So the name is the same on every node of
+//! a database cluster, and differs between shops that share lock nodes.
 //!
-//! The writer keeps its lease while it has work. It releases the lease when it is idle, at a shutdown, when it cannot
-//! commit, and when the number of the shop changes.
+//! The writer keeps its lease while it has work. It releases the lease when it is idle, at a
+//! shutdown, when it cannot commit, and when the number of the shop changes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,11 +30,12 @@ use crate::repository::RepositoryError;
 use crate::store::StoreError;
 use crate::timing::{ELECTION_INTERVAL, RESIGNATION};
 
-/// After this time without a request for a busy record, an instance releases the lease or forgets its holder.
+/// After this time without a request for a busy record, an instance releases the lease or forgets
+/// its holder.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// How long the number of the shop is used before it is read again. A restore can change it, and instances with
-/// different numbers elect two writers.
+/// How long the number of the shop is used before it is read again. A restore can change it, and
+/// instances with different numbers elect two writers.
 const SHOP_NUMBER_TTL: Duration = Duration::from_secs(2);
 
 /// The writer, as this instance knows it.
@@ -70,13 +72,14 @@ impl Election {
         matches!(*self.writer.read(), Writer::ThisInstance)
     }
 
-    /// Notes a request for a busy record. That starts an election, or keeps the writer from releasing its lease as
-    /// idle.
+    /// Notes a request for a busy record. That starts an election, or keeps the writer from
+    /// releasing its lease as idle.
     pub(super) fn note_work(&self) {
         self.work.notify_one();
     }
 
-    /// Gives up the lease if the verdict of a local transaction shows that this instance cannot commit.
+    /// Gives up the lease if the verdict of a local transaction shows that this instance cannot
+    /// commit.
     pub(super) fn note_verdict(&self, verdict: &Verdict) {
         let cannot_commit = [
             Code::StoreUnavailable,
@@ -114,7 +117,8 @@ impl Election {
         }
     }
 
-    /// Finds the writer or becomes it, and waits until the next election is due. Returns whether there is still work.
+    /// Finds the writer or becomes it, and waits until the next election is due. Returns whether
+    /// there is still work.
     async fn take_part(&self, candidate: &mut Candidate) -> bool {
         let outcome = candidate.elect().await.unwrap_or_else(|error| {
             tracing::debug!(error = %chain(&error), "cannot elect a writer");
@@ -125,17 +129,18 @@ impl Election {
             Outcome::Lost(peer) => *self.writer.write() = Writer::Other(peer),
             Outcome::Undecided => *self.writer.write() = Writer::None,
         }
-        // Pause for a random time, so that two instances that have split the vote do not collide again.
+        // Pause for a random time, so that two instances that have split the vote do not collide
+        // again.
         sleep(ELECTION_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
         self.has_work().await
     }
 
-    /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or until the shop has
-    /// another number.
+    /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or
+    /// until the shop has another number.
     async fn serve(&self, lease: Guard, candidate: &mut Candidate) {
         let member = candidate.member.clone();
-        // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation between the two is
-        // missed.
+        // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation
+        // between the two is missed.
         let resignation = self.resignation.notified();
         let working = async {
             while !member.is_leaving() && self.has_work().await {
@@ -167,7 +172,8 @@ impl Election {
 enum Outcome {
     Won(Guard),
     Lost(Peer),
-    /// The lock nodes have no quorum, the vote was split, or the holder is no instance of this database.
+    /// The lock nodes have no quorum, the vote was split, or the holder is no instance of this
+    /// database.
     Undecided,
 }
 
@@ -205,8 +211,9 @@ impl Candidate {
         }
         let number = self.member.store.shop_number().await?;
         if self.known_shop() != Some(number) {
-            // The shop's number, a random id stored in the database, is new to this instance. The database may have
-            // lost data, including the row with this instance's address. So write that row again now.
+            // The shop's number, a random id stored in the database, is new to this instance. The
+            // database may have lost data, including the row with this instance's address. So write
+            // that row again now.
             self.member.renew_now();
         }
         self.shop = Some((number, Instant::now()));
@@ -232,17 +239,19 @@ impl Candidate {
     async fn follow(&mut self, owner: &str, shop: u64) -> Result<Outcome, StoreError> {
         let name = owner.strip_prefix(OWNER_PREFIX).unwrap_or_default();
         if name == self.member.identity.name() {
-            // The lock nodes name this instance as the holder, but it no longer has the lease: some nodes just still
-            // have the old key. Leave the election undecided, so that the instance does not forward requests to itself.
+            // The lock nodes name this instance as the holder, but it no longer has the lease: some
+            // nodes just still have the old key. Leave the election undecided, so that the instance
+            // does not forward requests to itself.
             return Ok(Outcome::Undecided);
         }
         if let Some(peer) = self.peer.as_ref().filter(|peer| peer.name() == name) {
             return Ok(Outcome::Lost(peer.clone()));
         }
         let Some(endpoint) = self.member.store.find_instance(name).await? else {
-            // The lease's holder is not registered in this database. So it uses another database with the same shop
-            // number, such as a staging copy made from a backup. The number is part of the lease's name. Delete it, so
-            // that this database gets a new random number, and with it a lease of its own.
+            // The lease's holder is not registered in this database. So it uses another database
+            // with the same shop number, such as a staging copy made from a backup. The number is
+            // part of the lease's name. Delete it, so that this database gets a new random number,
+            // and with it a lease of its own.
             self.member.store.forget_shop_number(shop).await?;
             self.shop = None;
             return Ok(Outcome::Undecided);

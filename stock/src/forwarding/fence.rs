@@ -1,10 +1,13 @@
-//! The sender's side of the forwarding fence, which stops requests that a silent writer may still have.
+//! The sender's side of the forwarding fence, which stops requests that a silent writer may still
+//! have.
 //!
-//! The fence is a counter in the database. A forwarded request carries its value, and commits only if the counter still
-//! has that value. A request without a response is *in doubt*: the sender raises the counter, and then runs it locally.
+//! The fence is a counter in the database. A forwarded request carries its value, and commits only
+//! if the counter still has that value. A request without a response is *in doubt*: the sender
+//! raises the counter, and then runs it locally.
 //!
-//! An example: the writer freezes with an order for a sold-out article. After a second the sender rejects the order
-//! itself. Then a delivery arrives, and the writer wakes up. Without the fence it would now commit the rejected order.
+//! An example: the writer freezes with an order for a sold-out article. After a second the sender
+//! rejects the order itself. Then a delivery arrives, and the writer wakes up. Without the fence it
+//! would now commit the rejected order.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,15 +16,18 @@ use parking_lot::Mutex;
 use crate::failpoint::planted;
 use crate::store::{Store, StoreError};
 
-/// The most attempts to raise the fence. An attempt can conflict with the commits of another Galera node.
+/// The most attempts to raise the fence. An attempt can conflict with the commits of another Galera
+/// node.
 const ATTEMPTS: u32 = 5;
 
 /// What a sender knows of the fence in the database.
 #[derive(Debug, Default)]
 pub(super) struct Fence {
-    /// The latest value that a writer has reported. It may be outdated: then the writer returns the request.
+    /// The latest value that a writer has reported. It may be outdated: then the writer returns
+    /// the request.
     value: AtomicU64,
-    /// The largest fence value that a request in doubt carries. `None` once the fence has been raised above that value.
+    /// The largest fence value that a request in doubt carries. `None` once the fence has been
+    /// raised above that value.
     in_doubt: Mutex<Option<u64>>,
 }
 
@@ -43,7 +49,8 @@ impl Fence {
         }
     }
 
-    /// Raises the fence in the database if a request is in doubt, so that the writer can no longer commit that request.
+    /// Raises the fence in the database if a request is in doubt, so that the writer can no longer
+    /// commit that request.
     pub(super) async fn end_doubt(&self, store: &Store) -> Result<(), StoreError> {
         let Some(value) = *self.in_doubt.lock() else {
             return Ok(());

@@ -1,12 +1,13 @@
 //! How an instance proves who it is.
 //!
-//! Each start makes a key pair. The public key is the name of the instance, in the writer's lease and in the database.
-//! So instances authenticate each other through the database: only a program that may write to it can register a key. A
-//! reader of the database learns no secret.
+//! Each start makes a key pair. The public key is the name of the instance, in the writer's lease
+//! and in the database. So instances authenticate each other through the database: only a program
+//! that may write to it can register a key. A reader of the database learns no secret.
 //!
-//! The database has each key with the address of its instance, so a forged lease can lead only to a registered address.
-//! Before a sender uses a connection, the writer signs the sender's challenge. With TLS, the sender accepts only the
-//! certificate whose fingerprint is in the writer's row. The names in the certificate do not matter.
+//! The database has each key with the address of its instance, so a forged lease can lead only to a
+//! registered address. Before a sender uses a connection, the writer signs the sender's challenge.
+//! With TLS, the sender accepts only the certificate whose fingerprint is in the writer's row. The
+//! names in the certificate do not matter.
 
 use std::sync::Arc;
 
@@ -56,7 +57,8 @@ impl Identity {
 }
 
 impl Assertion<'_> {
-    /// The name of the instance that has [signed](Identity::sign) this assertion, if the signature is valid.
+    /// The name of the instance that has [signed](Identity::sign) this assertion, if the signature
+    /// is valid.
     pub(super) fn signer(self, signed: &str) -> Option<&str> {
         let (name, signature) = signed.split_once('.')?;
         let key = UnparsedPublicKey::new(&ED25519, hex::decode(name).ok()?);

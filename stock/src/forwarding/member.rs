@@ -23,15 +23,16 @@ pub(super) struct Member {
     pub(super) store: Arc<Store>,
     /// Whether this instance forwards requests over TLS only.
     pub(super) needs_tls: bool,
-    /// Set once the database has this instance's row. Until then other instances neither reach this instance nor accept
-    /// its requests.
+    /// Set once the database has this instance's row. Until then other instances neither reach
+    /// this instance nor accept its requests.
     pub(super) registered: SetOnce<()>,
     renewal: Notify,
     is_leaving: AtomicBool,
 }
 
 impl Member {
-    /// Creates a member with a new key pair. Returns `None` if the system's random number generator fails.
+    /// Creates a member with a new key pair. Returns `None` if the system's random number generator
+    /// fails.
     pub(super) fn new(store: Arc<Store>, advertised: &Advertised) -> Option<Self> {
         Some(Self {
             identity: Identity::new()?,

@@ -1,7 +1,7 @@
 //! Sends jobs to the writer. Waiting jobs share a message.
 //!
-//! A writer that does not respond in time is *passed over*: jobs return unsent at once, until the writer responds to an
-//! empty message on a new connection.
+//! A writer that does not respond in time is *passed over*: jobs return unsent at once, until the
+//! writer responds to an empty message on a new connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,8 @@ use super::wire::{Reply, WireJob};
 use crate::store::instances::Endpoint;
 use crate::timing::WRITER_TIMEOUT;
 
-/// The pause before reconnecting to a writer after an error or a timeout. Meanwhile jobs run in this instance.
+/// The pause before reconnecting to a writer after an error or a timeout. Meanwhile jobs run in
+/// this instance.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// How many messages may be in flight. Each has a connection of its own.
@@ -27,8 +28,8 @@ const MAX_IN_FLIGHT: usize = 4;
 
 /// How long the second message in flight collects jobs. Each further one takes twice as long.
 ///
-/// Without these pauses, the first few jobs after a response would take all connections. The others would wait here, and
-/// miss the writer's next transaction.
+/// Without these pauses, the first few jobs after a response would take all connections. The others
+/// would wait here, and miss the writer's next transaction.
 const COLLECTING: Duration = Duration::from_millis(2);
 
 /// A message takes no further jobs once it has so many changes.
@@ -96,12 +97,13 @@ impl Peer {
         self.link.responds.load(Ordering::Relaxed)
     }
 
-    /// Sends a job in the next message, and waits for the result. `changes` counts towards `CHANGES_PER_MESSAGE`.
+    /// Sends a job in the next message, and waits for the result. `changes` counts towards
+    /// `CHANGES_PER_MESSAGE`.
     pub(super) async fn send(&self, job: WireJob, changes: usize) -> Delivery {
         let (caller, delivery) = oneshot::channel();
-        // Ignore a failed send. The channel for the result then closes, which counts below as "the other instance did
-        // not respond". That is the safe reading: a channel closes only if a task has panicked, and the job may have
-        // been sent before the panic.
+        // Ignore a failed send. The channel for the result then closes, which counts below as "the
+        // other instance did not respond". That is the safe reading: a channel closes only if a
+        // task has panicked, and the job may have been sent before the panic.
         let _ = self.parcels.send(Parcel {
             job,
             changes,
@@ -114,7 +116,8 @@ impl Peer {
 async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
     let mut idle = Vec::new();
     let mut in_flight = JoinSet::<Sent>::new();
-    // `retry_at` is the time of the next attempt to reconnect. It is set while forwarding is suspended after a failure.
+    // `retry_at` is the time of the next attempt to reconnect. It is set while forwarding is
+    // suspended after a failure.
     let mut retry_at: Option<Instant> = None;
     loop {
         tokio::select! {
@@ -141,8 +144,8 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
             },
             first = arrivals.recv(), if in_flight.len() < MAX_IN_FLIGHT || retry_at.is_some() => {
                 let Some(first) = first else {
-                    // End the task when the channel closes. That cuts off no message, because each caller keeps the
-                    // channel open while it waits.
+                    // End the task when the channel closes. That cuts off no message, because each
+                    // caller keeps the channel open while it waits.
                     return;
                 };
                 if retry_at.is_none() && !in_flight.is_empty() {

@@ -1,8 +1,9 @@
 //! The writer's side: authenticates the sender, and runs the jobs of a message.
 //!
-//! The writer gives a job back if it cannot begin the job soon, because the other jobs of the message would wait too. It
-//! also gives back failures and rare rejections, which keeps the format of responses small. The sender then runs the job
-//! itself. The writer never forwards a job further.
+//! The writer gives a job back if it cannot begin the job soon, because the other jobs of the
+//! message would wait too. It also gives back failures and rare rejections, which keeps the format
+//! of responses small. The sender then runs the job itself. The writer never forwards a job
+//! further.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,7 +26,8 @@ const TRUSTED: Duration = Duration::from_secs(60);
 pub(crate) struct Receiver {
     member: Arc<Member>,
     election: Arc<Election>,
-    /// Runs the forwarded jobs. It bypasses this instance's cache, because the sender caches the result.
+    /// Runs the forwarded jobs. It bypasses this instance's cache, because the sender caches the
+    /// result.
     local: Arc<dyn StockRepository>,
     credentials: Cache<String, ()>,
     received: Counter,
@@ -46,8 +48,8 @@ impl Receiver {
         }
     }
 
-    /// Signs the caller's challenge, which proves this instance's identity. Returns `None` unless a registered instance
-    /// has signed `credential` for this instance and this challenge.
+    /// Signs the caller's challenge, which proves this instance's identity. Returns `None` unless a
+    /// registered instance has signed `credential` for this instance and this challenge.
     pub(crate) async fn hello(&self, credential: &str, challenge: &str) -> Option<String> {
         let identity = &self.member.identity;
         let writer = identity.name();

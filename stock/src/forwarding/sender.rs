@@ -51,9 +51,10 @@ impl Sender {
 
     async fn route(&self, job: Job) -> Verdict {
         job.request.check()?;
-        // If a request that was forwarded to another instance got no response, that instance might still commit it.
-        // This job may be a retry of that request. So first raise the fence, a counter in the database: a forwarded
-        // request commits only while the counter has the value that the request carries.
+        // If a request that was forwarded to another instance got no response, that instance might
+        // still commit it. This job may be a retry of that request. So first raise the fence, a
+        // counter in the database: a forwarded request commits only while the counter has the value
+        // that the request carries.
         self.fence.end_doubt(self.store()).await?;
         if self.busy.lock().count(&job.keys, job.arrived) {
             self.election.note_work();
@@ -66,8 +67,9 @@ impl Sender {
         self.run_locally(job).await
     }
 
-    /// Sends the job to the writer. Returns `None` if the writer has not applied the job and never will, so that the
-    /// caller can run it locally. If the outcome is unknown, raises the fence and decides the job here.
+    /// Sends the job to the writer. Returns `None` if the writer has not applied the job and never
+    /// will, so that the caller can run it locally. If the outcome is unknown, raises the fence and
+    /// decides the job here.
     async fn forward(&self, job: &Job, writer: &Peer) -> Option<Verdict> {
         let fence = self.fence.value();
         let left = self.request_timeout.saturating_sub(job.arrived.elapsed());
@@ -94,7 +96,8 @@ impl Sender {
         Some(Box::pin(self.settle(job)).await)
     }
 
-    /// Decides a job that the writer may have applied. Once the fence is raised, the log has the job or never will.
+    /// Decides a job that the writer may have applied. Once the fence is raised, the log has the
+    /// job or never will.
     async fn settle(&self, job: &Job) -> Verdict {
         let request_id = job.request.request_id.clone();
         let verdict = match self.fence.end_doubt(self.store()).await {
@@ -114,8 +117,8 @@ impl Sender {
         Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
     }
 
-    /// Returns whether the request was logged after this job arrived, which suggests that the writer has applied this
-    /// job. Older log entries mean that the job is a client's retry.
+    /// Returns whether the request was logged after this job arrived, which suggests that the
+    /// writer has applied this job. Older log entries mean that the job is a client's retry.
     async fn was_logged_since_arrival(&self, job: &Job) -> bool {
         let age = self.store().age_of_request(&job.request.request_id).await;
         matches!(age, Ok(Some(age)) if age <= job.arrived.elapsed())

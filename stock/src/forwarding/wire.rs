@@ -1,6 +1,7 @@
 //! The messages between instances, as JSON: a list of jobs, and a list with a reply to each.
 //!
-//! NOTE: instances of different versions meet during an upgrade. A change of these types needs a new version in the paths.
+//! NOTE: instances of different versions meet during an upgrade. A change of these types needs a
+//! new version in the paths.
 
 mod request;
 #[cfg(test)]
@@ -28,7 +29,8 @@ pub(crate) const HELLO: &str = "/internal/v3/hello";
 /// The path that accepts a list of jobs.
 pub(crate) const JOBS: &str = "/internal/v3/jobs";
 
-/// The size limit of a message, in bytes. The largest message that a sender makes is about half as large.
+/// The size limit of a message, in bytes. The largest message that a sender makes is about half as
+/// large.
 pub(crate) const MAX_MESSAGE: usize = 4 << 20;
 
 /// A variant and a warehouse.
@@ -39,12 +41,14 @@ pub(super) type Key = [u64; 2];
 pub(super) struct WireJob {
     /// The value that the forwarding fence must have at the commit.
     pub(super) fence: u64,
-    /// The job's transaction must begin within this many milliseconds after the writer receives the job.
+    /// The job's transaction must begin within this many milliseconds after the writer receives
+    /// the job.
     pub(super) millis: u64,
     pub(super) request: WireRequest,
 }
 
-/// The writer's result for one job. Every reply except `Unknown` is final: the writer will not apply the job later.
+/// The writer's result for one job. Every reply except `Unknown` is final: the writer will not
+/// apply the job later.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Done {
@@ -127,7 +131,8 @@ impl From<Verdict> for Reply {
 }
 
 impl Reply {
-    /// The verdict of this request. `None` if the writer has not decided it, or the reply is damaged.
+    /// The verdict of this request. `None` if the writer has not decided it, or the reply is
+    /// damaged.
     pub(super) fn verdict(self, request: &Request) -> Option<Verdict> {
         let parsed =
             |records: Vec<Record>| records.into_iter().map(record).collect::<Option<Vec<_>>>();

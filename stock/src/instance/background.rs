@@ -81,8 +81,8 @@ impl Jobs {
     }
 }
 
-/// Keeps the stored head up to date. So the first consumer of the feed does not have to read a long log, and a loss of
-/// changes is noticed without consumers.
+/// Keeps the stored head up to date. So the first consumer of the feed does not have to read a long
+/// log, and a loss of changes is noticed without consumers.
 async fn move_head(store: &Store) {
     let mut head = Head::default();
     while store.has_log_gaps() {

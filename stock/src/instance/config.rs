@@ -53,7 +53,8 @@ pub(crate) enum LockSource {
 }
 
 impl LockSource {
-    /// Lock nodes in this process are no use on a database server, which may have instances on other machines.
+    /// Lock nodes in this process are no use on a database server, which may have instances on
+    /// other machines.
     pub(crate) fn without_nodes(database: &DatabaseUrl, mode: Mode) -> Self {
         match (database, mode) {
             (DatabaseUrl::MySql(_), Mode::Service) => Self::None,

@@ -46,7 +46,8 @@ impl LocalNode {
     /// Lets the node respond again.
     pub fn resume(&self) {
         self.set_network(&SimNetwork::new());
-        // Reset the connections, because a client would otherwise take seconds to notice that they are broken.
+        // Reset the connections, because a client would otherwise take seconds to notice that they
+        // are broken.
         self.ways().iter().for_each(SimLink::reset);
     }
 

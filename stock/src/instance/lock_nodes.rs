@@ -15,8 +15,8 @@ use crate::store::LockNodes;
 /// The number of in-process nodes, if no URLs are set.
 const LOCAL_NODES: usize = 5;
 
-/// The lease times in the demo. Restarted nodes vote again after about two seconds. With the usual ten seconds, only two
-/// nodes could fail in a sale.
+/// The lease times in the demo. Restarted nodes vote again after about two seconds. With the usual
+/// ten seconds, only two nodes could fail in a sale.
 const DEMO_LEASE: LeaseTimes = LeaseTimes {
     ttl: Duration::from_secs(1),
     max_ttl: Duration::from_secs(1),
@@ -42,8 +42,8 @@ struct LeaseTimes {
 }
 
 impl LeaseTimes {
-    /// Other instances may have the default time, so a shorter `ttl` does not shorten `max_ttl`. The lock nodes tell every
-    /// instance of a longer one.
+    /// Other instances may have the default time, so a shorter `ttl` does not shorten `max_ttl`.
+    /// The lock nodes tell every instance of a longer one.
     fn new(ttl: Duration) -> Self {
         let max_ttl = ttl.max(LEASE);
         Self { ttl, max_ttl }
@@ -83,8 +83,8 @@ impl Locks {
         })
     }
 
-    /// Makes a lock manager on the same nodes, for another instance of the demo. Also returns its connections to the
-    /// in-process nodes.
+    /// Makes a lock manager on the same nodes, for another instance of the demo. Also returns its
+    /// connections to the in-process nodes.
     #[cfg(feature = "service")]
     pub(crate) fn another_manager(
         &self,
@@ -105,13 +105,15 @@ impl Locks {
         }
     }
 
-    /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.
+    /// Makes a lock manager for each single node, to check it. A slow node then delays only its own
+    /// check.
     pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
         let builder = || self.lease.builder().node_timeout(patience);
         let builder = || builder().restart_guard(RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
         let local = self.local.iter().map(|node| builder().node(node.handle()));
-        // Ignore build errors. None can occur, because the instance's own lock manager was built from the same URLs.
+        // Ignore build errors. None can occur, because the instance's own lock manager was built
+        // from the same URLs.
         named
             .chain(local)
             .filter_map(|builder| builder.build().ok())
@@ -130,7 +132,8 @@ fn manager(
     for node in local {
         builder = builder.node(node);
     }
-    // A cluster hides its restarts, so the guard could never begin. The database keeps the stock correct without it.
+    // A cluster hides its restarts, so the guard could never begin. The database keeps the stock
+    // correct without it.
     let are_clusters = !urls.is_empty() && urls.iter().all(|url| has_kind(url, "+cluster"));
     let guard = match config.restart_guard {
         RestartGuard::MaxTtl if are_clusters => RestartGuard::Off,
@@ -167,9 +170,9 @@ fn has_kind(url: &str, kind: &str) -> bool {
     scheme.to_ascii_lowercase().ends_with(kind)
 }
 
-/// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they may differ.
-/// The compared value includes a lease time. It is always [`LEASE`], so that instances with different values of
-/// `STOCK_LOCK_TTL` still match.
+/// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they
+/// may differ. The compared value includes a lease time. It is always [`LEASE`], so that instances
+/// with different values of `STOCK_LOCK_TTL` still match.
 pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
         return LockNodes::new(["in-process"], LEASE);
@@ -177,12 +180,14 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
     LockNodes::new(urls.iter().map(|url| identity(&without_logins(url))), LEASE)
 }
 
-/// The same nodes as 0.1.3 has stored them. It has kept some passwords of clusters and Sentinels in the compared value.
+/// The same nodes as 0.1.3 has stored them. It has kept some passwords of clusters and Sentinels in
+/// the compared value.
 pub(super) fn lock_nodes_with_logins(urls: &[String]) -> LockNodes {
     LockNodes::new(urls.iter().map(|url| identity(url)), LEASE)
 }
 
-/// Removes the logins from the URL of a cluster or of Sentinels. With several ports, it is no standard URL.
+/// Removes the logins from the URL of a cluster or of Sentinels. With several ports, it is no
+/// standard URL.
 fn without_logins(url: &str) -> String {
     let has_several_hosts = has_kind(url, "+cluster") || has_kind(url, "+sentinel");
     let Some((scheme, rest)) = url.split_once("://").filter(|_| has_several_hosts) else {

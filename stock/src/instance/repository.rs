@@ -30,9 +30,9 @@ impl Uncached {
         Ok(match (config.repository, &config.redis) {
             (RepositoryKind::RowLock, _) => Self::RowLock(Arc::new(RowLock::new(store.clone()))),
             (RepositoryKind::Redlock, _) => {
-                // Let a request wait for its turn until a second before its timeout, or for half of a short timeout. A
-                // request that starts by then has time to finish. One that still waits is rejected, so it cannot change
-                // the stock after its client has timed out.
+                // Let a request wait for its turn until a second before its timeout, or for half of
+                // a short timeout. A request that starts by then has time to finish. One that still
+                // waits is rejected, so it cannot change the stock after its client has timed out.
                 let timeout = config.request_timeout;
                 let wait = timeout
                     .saturating_sub(Duration::from_secs(1))

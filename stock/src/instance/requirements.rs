@@ -1,4 +1,5 @@
-//! What must hold before an instance starts: usable tables, and the lock nodes of the other instances.
+//! What must hold before an instance starts: usable tables, and the lock nodes of the other
+//! instances.
 
 use std::time::Duration;
 
@@ -14,14 +15,16 @@ use crate::store::{DatabaseUrl, Store, StoreError};
 /// How long the database remembers that an instance has a shared cache.
 pub(super) const CACHE_NOTE_LASTS: Duration = Duration::from_secs(600);
 
-/// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
+/// Creates or updates the tables, or checks them. For a service, also checks the other
+/// requirements.
 pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()> {
     let database = &config.database;
     let tables = if config.migrates {
         store.migrate().await
     } else {
         match store.check_schema().await {
-            // Accept a read-only database, because its tables are right, and a host that takes writes may appear later.
+            // Accept a read-only database, because its tables are right, and a host that takes
+            // writes may appear later.
             Ok(_) | Err(StoreError::ReadOnly(_)) => Ok(()),
             Err(error) => Err(error),
         }
@@ -38,8 +41,9 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         note_shared_cache(store).await;
     }
     match (config.repository, &config.locks) {
-        // Do not compare this instance's lock nodes with the list in the database. `RowLock` uses no lock nodes. If the
-        // caller has supplied its own lock manager, the addresses of its nodes are unknown here.
+        // Do not compare this instance's lock nodes with the list in the database. `RowLock` uses
+        // no lock nodes. If the caller has supplied its own lock manager, the addresses of its
+        // nodes are unknown here.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
         (_, LockSource::None) => warn_of_unused_nodes(store, database).await,
         _ => agree(&config.node_urls(), store, database).await,
@@ -53,7 +57,8 @@ pub(super) async fn note_shared_cache(store: &Store) {
     }
 }
 
-/// Logs a warning if other instances have a shared cache, which will not hear of the changes of this one.
+/// Logs a warning if other instances have a shared cache, which will not hear of the changes of
+/// this one.
 async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
     if matches!(store.has_shared_cache(CACHE_NOTE_LASTS).await, Ok(true)) {
         tracing::warn!(
@@ -81,8 +86,8 @@ async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::
 async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let mine = lock_nodes(nodes);
     let agreed = match store.agree_on_lock_nodes(&mine).await {
-        // Skip the comparison if the database is read-only and has no list of nodes yet, because it cannot store this
-        // list now.
+        // Skip the comparison if the database is read-only and has no list of nodes yet, because it
+        // cannot store this list now.
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };

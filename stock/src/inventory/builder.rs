@@ -12,7 +12,8 @@ use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::settings::{RepositoryKind, Secret};
 use crate::store::url::{DatabaseUrl, mask};
 
-/// The shortest time for which the log is kept. Requests can be retried safely only within that time.
+/// The shortest time for which the log is kept. Requests can be retried safely only within that
+/// time.
 const SHORTEST_RETENTION: Duration = Duration::from_secs(3_600);
 
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
@@ -33,8 +34,9 @@ impl InventoryBuilder {
         }
     }
 
-    /// Takes leases from this lock manager, so that processes take turns at a record and the log has fencing tokens. All
-    /// processes on the database should use the same lock nodes. The default is the row locks of the database alone.
+    /// Takes leases from this lock manager, so that processes take turns at a record and the log
+    /// has fencing tokens. All processes on the database should use the same lock nodes. The
+    /// default is the row locks of the database alone.
     ///
     /// The lock manager stays open when the inventory is closed.
     pub fn locks(mut self, redlock: Redlock) -> Self {
@@ -42,23 +44,25 @@ impl InventoryBuilder {
         self
     }
 
-    /// Shares cached records through this Redis. All processes on the database must use the same one. By default a
-    /// record is cached in this process only, for half a second.
+    /// Shares cached records through this Redis. All processes on the database must use the same
+    /// one. By default a record is cached in this process only, for half a second.
     pub fn cache(mut self, redis: RedisAddress) -> Self {
         self.config.redis = Some(redis);
         self
     }
 
-    /// Sets how writers are ordered. The default is `Redlock`: concurrent requests share transactions.
+    /// Sets how writers are ordered. The default is `Redlock`: concurrent requests share
+    /// transactions.
     ///
-    /// `Resident` keeps its records in the Redis of [`cache`](Self::cache). On SQLite, naming `Redlock` or `Resident`
-    /// starts lock nodes in this process unless `locks` is set.
+    /// `Resident` keeps its records in the Redis of [`cache`](Self::cache). On SQLite, naming
+    /// `Redlock` or `Resident` starts lock nodes in this process unless `locks` is set.
     pub fn repository(mut self, kind: RepositoryKind) -> Self {
         self.repository = Some(kind);
         self
     }
 
-    /// Sets whether the tables are created or updated. The default is true. Otherwise they are only checked.
+    /// Sets whether the tables are created or updated. The default is true. Otherwise they are only
+    /// checked.
     pub fn migrate(mut self, migrate: bool) -> Self {
         self.config.migrates = migrate;
         self
@@ -70,8 +74,8 @@ impl InventoryBuilder {
         self
     }
 
-    /// Deletes log entries and closed holds at this age, at least an hour. By default they are kept. A request that is
-    /// retried after that time is applied again.
+    /// Deletes log entries and closed holds at this age, at least an hour. By default they are
+    /// kept. A request that is retried after that time is applied again.
     pub fn retention(mut self, age: Duration) -> Self {
         self.config.retention = Some(age);
         self
@@ -81,7 +85,8 @@ impl InventoryBuilder {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`] for settings that cannot be used. [`ErrorKind::Open`] names the server that failed.
+    /// [`ErrorKind::Invalid`] for settings that cannot be used. [`ErrorKind::Open`] names the
+    /// server that failed.
     pub async fn open(self) -> Result<Inventory, Error> {
         let config = self.checked().map_err(Error::invalid)?;
         let instance = Instance::open_with(&config).await;

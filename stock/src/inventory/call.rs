@@ -9,7 +9,8 @@ use crate::domain::request::RequestId;
 ///
 /// # Cancel safety
 ///
-/// The request may still be applied. Retry it with the same [id](Self::request_id) to learn the outcome.
+/// The request may still be applied. Retry it with the same [id](Self::request_id) to learn the
+/// outcome.
 #[derive(Debug, Clone)]
 #[must_use = "a request is sent only when it is awaited"]
 pub struct Call<'a, Action> {
@@ -38,8 +39,9 @@ impl<'a, Action> Call<'a, Action> {
         }
     }
 
-    /// Sets the id, which makes it safe to retry the request: it is applied only once, and a retry gets the first
-    /// response. 1 to 64 visible ASCII characters. By default each call has a new id.
+    /// Sets the id, which makes it safe to retry the request: it is applied only once, and a retry
+    /// gets the first response. 1 to 64 visible ASCII characters. By default each call has a new
+    /// id.
     pub fn request_id(mut self, request_id: impl Into<String>) -> Self {
         self.request_id = Some(request_id.into());
         self

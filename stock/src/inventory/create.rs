@@ -1,7 +1,8 @@
 //! Creates records and binds SKUs, all or nothing.
 //!
-//! An attempt reads what exists, and inserts the rest in one transaction. It locks nothing before. If another creator
-//! was faster, a unique key rejects the insert, and the next attempt finds that creator's rows.
+//! An attempt reads what exists, and inserts the rest in one transaction. It locks nothing before.
+//! If another creator was faster, a unique key rejects the insert, and the next attempt finds that
+//! creator's rows.
 
 mod bindings;
 mod new_record;
@@ -45,7 +46,8 @@ pub struct Created {
 }
 
 impl Inventory {
-    /// Creates a record with `stock` available units. Can be retried: see [`create_all`](Self::create_all).
+    /// Creates a record with `stock` available units. Can be retried: see
+    /// [`create_all`](Self::create_all).
     pub async fn create(
         &self,
         name: impl Into<RecordName>,
@@ -57,9 +59,10 @@ impl Inventory {
 
     /// Creates 1 to 1,000 records, all or nothing, and returns them in the same order.
     ///
-    /// The call can be retried. A record that exists is left as it is, if it has the same product, and has the same
-    /// stock or was created with it. Otherwise the code of the error is `already_exists`, as for a SKU or a variant
-    /// that is bound otherwise. The error names the [line](Error::line).
+    /// The call can be retried. A record that exists is left as it is, if it has the same product,
+    /// and has the same stock or was created with it. Otherwise the code of the error is
+    /// `already_exists`, as for a SKU or a variant that is bound otherwise. The error names the
+    /// [line](Error::line).
     ///
     /// # Cancel safety
     ///
@@ -143,7 +146,8 @@ impl Inventory {
         Ok(lines.iter().zip(&keys).map(created).collect())
     }
 
-    /// Reads the products for the lines that name none. A variant with a `picked` id has no records yet.
+    /// Reads the products for the lines that name none. A variant with a `picked` id has no records
+    /// yet.
     async fn products(
         &self,
         lines: &[Line],
@@ -160,8 +164,8 @@ impl Inventory {
         Ok(Products::new(&stored, lines, keys))
     }
 
-    /// Picks consecutive ids that no variant and no product has. Neighbours keep the inserts into indexes fast. The
-    /// start is random, so that concurrent creators do not meet.
+    /// Picks consecutive ids that no variant and no product has. Neighbours keep the inserts into
+    /// indexes fast. The start is random, so that concurrent creators do not meet.
     async fn pick_ids(&self, count: usize, lines: &[Line]) -> Result<Range<u64>, Error> {
         if count == 0 {
             return Ok(0..0);
@@ -178,7 +182,8 @@ impl Inventory {
         Ok(ids)
     }
 
-    /// Checks that lines only retry the creation of their records, which exist. Each line comes with its index.
+    /// Checks that lines only retry the creation of their records, which exist. Each line comes
+    /// with its index.
     async fn check_retries(&self, retries: &[(usize, &Line, StockRecord)]) -> Result<(), Error> {
         let differs = |line: &Line, record: &StockRecord| record.levels.stock() != line.stock.get();
         let changed = retries
@@ -187,9 +192,9 @@ impl Inventory {
         let changed: Vec<_> = changed.map(|(_, _, record)| record.id).collect();
         let first_stocks = self.first_stocks(&changed).await?;
         for &(index, line, record) in retries {
-            // The record exists, and its stock may have changed since it was created. So compare the line with the
-            // record's initial stock, from the log. If that log entry was pruned, accept the line, because it may be a
-            // retry.
+            // The record exists, and its stock may have changed since it was created. So compare
+            // the line with the record's initial stock, from the log. If that log entry was pruned,
+            // accept the line, because it may be a retry.
             let first_stock = first_stocks.get(&record.id);
             let has_other_stock = differs(line, &record)
                 && first_stock.is_some_and(|stock| *stock != line.stock.get());

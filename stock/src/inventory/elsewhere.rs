@@ -8,8 +8,8 @@ use crate::domain::code::Code;
 const LISTED: usize = 10;
 
 impl Inventory {
-    /// If a record does not exist, adds the warehouses that have its variant to the error. They are only a hint, so a
-    /// failure to read them leaves the error as it is.
+    /// If a record does not exist, adds the warehouses that have its variant to the error. They are
+    /// only a hint, so a failure to read them leaves the error as it is.
     pub(super) async fn add_warehouses(&self, error: Error) -> Error {
         let Some(key) = error.key().filter(|_| error.code() == Code::NotFound) else {
             return error;

@@ -18,7 +18,8 @@ use crate::store::StoreError;
 
 /// Why a call failed. Nothing has changed, unless the [`code`](Self::code) is `outcome_unknown`.
 ///
-/// A call may succeed later if the [status](Code::status) of its code is 503. Retry a change with its request id.
+/// A call may succeed later if the [status](Code::status) of its code is 503. Retry a change with
+/// its request id.
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: Box<ErrorKind>,
@@ -45,7 +46,8 @@ pub enum ErrorKind {
     Invalid(String),
     #[error("no variant has the SKU `{sku}`")]
     UnknownSku { sku: Sku },
-    /// The SKU or the variant is bound otherwise than requested. The fields have the binding that exists.
+    /// The SKU or the variant is bound otherwise than requested. The fields have the binding that
+    /// exists.
     #[error(
         "the SKU `{sku}` belongs to variant {variant_id}: a SKU has one variant, and a variant has one SKU"
     )]
@@ -56,7 +58,8 @@ pub enum ErrorKind {
         record.key, record.product_id, record.levels.stock()
     )]
     AlreadyExists { record: StockRecord },
-    /// The [limit](super::Line::limit) of a customer. Its code is `insufficient_stock`, and `limit_exceeded` over HTTP.
+    /// The [limit](super::Line::limit) of a customer. Its code is `insufficient_stock`, and
+    /// `limit_exceeded` over HTTP.
     #[error(
         "the customer would have {units} units of product {product_id}, and the limit is {limit}"
     )]
@@ -115,14 +118,16 @@ impl Error {
         }
     }
 
-    /// What has become of the order's units, if a request to move them was rejected. So a program can tell a second payment
-    /// from one for a cancelled order. `None` for an order with more than 500 records.
+    /// What has become of the order's units, if a request to move them was rejected. So a program
+    /// can tell a second payment from one for a cancelled order. `None` for an order with more than
+    /// 500 records.
     #[must_use]
     pub fn order(&self) -> Option<OrderTotals> {
         self.order.as_deref().copied()
     }
 
-    /// The largest quantity with which the line would have succeeded, if too few units are available.
+    /// The largest quantity with which the line would have succeeded, if too few units are
+    /// available.
     #[must_use]
     pub fn available(&self) -> Option<u64> {
         match self.kind() {
@@ -171,7 +176,8 @@ impl Error {
         self
     }
 
-    /// The error of a request, with the line that has caused it, if one has. `keys` has the record of each line.
+    /// The error of a request, with the line that has caused it, if one has. `keys` has the record
+    /// of each line.
     pub(super) fn of_failure(failure: Failure, keys: &[StockKey]) -> Self {
         let line = match &failure {
             Failure::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
@@ -194,8 +200,8 @@ impl Error {
             },
             error => error.into(),
         });
-        // If the failure names no line, blame the first line with the failed record. All lines of that record are
-        // affected alike.
+        // If the failure names no line, blame the first line with the failed record. All lines of
+        // that record are affected alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
         match line.or_else(first_of_record) {
             Some(index) => error.at(index),

@@ -10,7 +10,8 @@ use crate::domain::request::{Change, Request};
 use crate::domain::unit_of_work::Rejection;
 use crate::repository::BoxFuture;
 
-/// The action of [`Inventory::add`] and [`Inventory::remove`]. Its call returns the record after the change.
+/// The action of [`Inventory::add`] and [`Inventory::remove`]. Its call returns the record after
+/// the change.
 #[derive(Debug, Clone)]
 pub struct Adjustment {
     name: RecordName,
@@ -33,9 +34,11 @@ impl Inventory {
         )
     }
 
-    /// Writes off available units, or fails with `insufficient_stock`. It never takes units of orders.
+    /// Writes off available units, or fails with `insufficient_stock`. It never takes units of
+    /// orders.
     ///
-    /// The log has it as a reset to the lower stock, with the reason `removed` unless another one is set.
+    /// The log has it as a reset to the lower stock, with the reason `removed` unless another one
+    /// is set.
     pub fn remove(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
         let (name, change) = (name.into(), Change::remove);
         Call::new(

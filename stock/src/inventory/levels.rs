@@ -11,7 +11,8 @@ use crate::domain::sku::{Sku, WithSku};
 impl Inventory {
     /// Returns the records that these SKUs have in these warehouses, oldest first.
     ///
-    /// The absence of a SKU or a record is not cached, because no message announces a creation to other instances.
+    /// The absence of a SKU or a record is not cached, because no message announces a creation to
+    /// other instances.
     pub(crate) async fn levels(
         &self,
         skus: &[Sku],
@@ -24,7 +25,8 @@ impl Inventory {
                 warehouse_id,
             }));
         }
-        // Remove duplicate keys. After a rename the old SKU still works, so two SKUs can name the same record.
+        // Remove duplicate keys. After a rename the old SKU still works, so two SKUs can name the
+        // same record.
         keys.sort_unstable();
         keys.dedup();
         let mut records = match self.instance.cache() {
@@ -35,7 +37,8 @@ impl Inventory {
         self.with_skus(records, |record| record.key).await
     }
 
-    /// Reads for the resident repository. The row of a resident record lacks the orders that wait in Redis.
+    /// Reads for the resident repository. The row of a resident record lacks the orders that wait
+    /// in Redis.
     async fn read_without_cache(&self, keys: &[StockKey]) -> Result<Vec<StockRecord>, Error> {
         let rows = self.store().read_together(keys).await?;
         let read = |row: StockRow| async move {

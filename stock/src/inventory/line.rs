@@ -9,8 +9,8 @@ use crate::domain::request::{InvalidRequest, MAX_ORDER_RECORDS, RequestId};
 
 /// Units that an order locks or moves. The call that takes the line checks it.
 ///
-/// Without a warehouse, a line locks in warehouse 0, and moves the order's units of its variant in any warehouse, the
-/// lowest first.
+/// Without a warehouse, a line locks in warehouse 0, and moves the order's units of its variant in
+/// any warehouse, the lowest first.
 ///
 /// ```
 /// use stock::Line;
@@ -40,7 +40,8 @@ impl Line {
         }
     }
 
-    /// Replaces the warehouse of the record by 1 to 16 others. The first one that has the whole quantity gets the hold.
+    /// Replaces the warehouse of the record by 1 to 16 others. The first one that has the whole
+    /// quantity gets the hold.
     pub fn warehouses(mut self, warehouse_ids: impl IntoIterator<Item = u64>) -> Self {
         self.warehouse_ids = Some(warehouse_ids.into_iter().collect());
         self
@@ -52,8 +53,9 @@ impl Line {
         self
     }
 
-    /// Rejects the lock if the [customer](super::Call::customer) would then have more units of the record's product:
-    /// locked, paid, or shipped and not returned, over all orders. The order keeps the limit. Other verbs ignore it.
+    /// Rejects the lock if the [customer](super::Call::customer) would then have more units of the
+    /// record's product: locked, paid, or shipped and not returned, over all orders. The order
+    /// keeps the limit. Other verbs ignore it.
     pub fn limit(mut self, units: u64) -> Self {
         self.limit = Some(units);
         self

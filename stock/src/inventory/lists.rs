@@ -38,8 +38,9 @@ impl Selection {
         Self::available_below(MAX_INTEGER + 1)
     }
 
-    /// The records with fewer available units than this. The search for a page ends after half the request timeout,
-    /// which is 15 seconds by default. Then the page can be short or empty although more follow.
+    /// The records with fewer available units than this. The search for a page ends after half the
+    /// request timeout, which is 15 seconds by default. Then the page can be short or empty
+    /// although more follow.
     pub fn available_below(units: u64) -> Self {
         Self::of(Records::AvailableBelow(units))
     }
@@ -54,8 +55,9 @@ impl Selection {
         Self::of(Records::Skus(skus.into_iter().map(Into::into).collect()))
     }
 
-    /// The records whose present SKU begins with this text, compared byte by byte. They are sorted by SKU and warehouse.
-    /// With a warehouse, a page can be short, as for [`available_below`](Self::available_below).
+    /// The records whose present SKU begins with this text, compared byte by byte. They are sorted
+    /// by SKU and warehouse. With a warehouse, a page can be short, as for
+    /// [`available_below`](Self::available_below).
     pub fn sku_prefix(prefix: impl Into<String>) -> Self {
         Self::of(Records::SkuPrefix(prefix.into()))
     }
@@ -90,8 +92,8 @@ impl Selection {
 }
 
 impl Inventory {
-    /// Returns a page of records from the database, oldest first unless the selection has another order.
-    /// `cursor` is the `next` of the previous page.
+    /// Returns a page of records from the database, oldest first unless the selection has another
+    /// order. `cursor` is the `next` of the previous page.
     pub async fn list(
         &self,
         selection: &Selection,
@@ -177,8 +179,8 @@ impl Inventory {
         let page = self.store().history(key, cursor, size);
         let page = self.read_stored(Awaited::Record(key), page).await?;
         if page.items.is_empty() {
-            // Read the record to fail with `not_found` if it does not exist. An empty page alone could also mean that
-            // the log was pruned.
+            // Read the record to fail with `not_found` if it does not exist. An empty page alone
+            // could also mean that the log was pruned.
             self.repository().get(key).await?;
         }
         self.page_with_skus(page, |logged| logged.entry.key).await
@@ -198,8 +200,8 @@ impl Inventory {
         self.page_with_skus(page, |hold| hold.key).await
     }
 
-    /// Returns a page of the holds of an order, newest first, also closed and expired ones. With a warehouse, it leaves
-    /// out those of the others.
+    /// Returns a page of the holds of an order, newest first, also closed and expired ones. With a
+    /// warehouse, it leaves out those of the others.
     pub async fn order_holds(
         &self,
         order_id: &str,

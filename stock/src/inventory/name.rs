@@ -20,12 +20,13 @@ use crate::domain::sku::Sku;
 pub struct RecordName {
     pub(super) variant: VariantName,
     pub(super) warehouse_id: u64,
-    /// Whether the caller has set the warehouse. A payment's line without one may mean any warehouse of the order.
+    /// Whether the caller has set the warehouse. A payment's line without one may mean any
+    /// warehouse of the order.
     pub(super) has_warehouse: bool,
 }
 
-/// Two names are equal if they have the same SKU or variant, and the same warehouse. It does not matter whether
-/// warehouse 0 was set or is the default.
+/// Two names are equal if they have the same SKU or variant, and the same warehouse. It does not
+/// matter whether warehouse 0 was set or is the default.
 impl PartialEq for RecordName {
     fn eq(&self, other: &Self) -> bool {
         self.variant == other.variant && self.warehouse_id == other.warehouse_id

@@ -14,12 +14,14 @@ use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
 use crate::domain::unit_of_work::{Answer, Done};
 use crate::repository::{BoxFuture, run_order};
 
-/// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second time.
+/// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second
+/// time.
 const CHANGED_CART: &str = "to change a cart, send all of it with a new id and with `replace`";
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
 ///
-/// A request with nothing to move fails with `hold_expired` if that is why, and else with `hold_not_found`.
+/// A request with nothing to move fails with `hold_expired` if that is why, and else with
+/// `hold_not_found`.
 ///
 /// ```
 /// use std::time::Duration;
@@ -62,8 +64,8 @@ pub struct LockOrder {
     replace: bool,
 }
 
-/// The action of the other methods of [`Order`]. Its response has a record for each hold that was moved, sorted by key.
-/// With lines, it has one for each log entry.
+/// The action of the other methods of [`Order`]. Its response has a record for each hold that was
+/// moved, sorted by key. With lines, it has one for each log entry.
 #[derive(Debug, Clone)]
 pub struct MoveOrder {
     order_id: String,
@@ -80,8 +82,8 @@ impl Inventory {
         }
     }
 
-    /// Applies a request for a whole order, like [`apply`](Self::apply). [`order`](Self::order) makes such requests
-    /// from SKUs.
+    /// Applies a request for a whole order, like [`apply`](Self::apply). [`order`](Self::order)
+    /// makes such requests from SKUs.
     ///
     /// # Cancel safety
     ///
@@ -101,9 +103,9 @@ impl Inventory {
         };
         Err(match error.code() {
             Code::RequestConflict if is_lock => error.with_history(Some(CHANGED_CART.to_owned())),
-            // A payment that arrives after the order has expired must take its units again, and fails with this code if
-            // they were sold in the meantime. Add the order's totals to the error, so that the caller sees what the
-            // order still has.
+            // A payment that arrives after the order has expired must take its units again, and
+            // fails with this code if they were sold in the meantime. Add the order's totals to the
+            // error, so that the caller sees what the order still has.
             Code::InsufficientStock if !is_lock => self.add_totals(error, &order_id).await,
             _ => self.explain(error).await,
         })
@@ -111,8 +113,8 @@ impl Inventory {
 }
 
 impl<'a> Order<'a> {
-    /// The order was placed: locks these lines, in addition to what it holds. For a cart that can change, add
-    /// [`replace`](Call::replace). A line is a pair of SKU and quantity, or a [`Line`].
+    /// The order was placed: locks these lines, in addition to what it holds. For a cart that can
+    /// change, add [`replace`](Call::replace). A line is a pair of SKU and quantity, or a [`Line`].
     pub fn lock(&self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Call<'a, LockOrder> {
         let lock = LockOrder {
             order_id: self.id.clone(),
@@ -124,24 +126,27 @@ impl<'a> Order<'a> {
         Call::new(self.inventory, lock)
     }
 
-    /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has expired, and neither
-    /// the [order](Self::lock) nor that record was locked again.
+    /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has
+    /// expired, and neither the [order](Self::lock) nor that record was locked again.
     ///
-    /// With [`lines`](Call::lines), a late payment succeeds too: it locks the units again that the order has lost, or
-    /// fails with `insufficient_stock`. It never takes more than those, so a second payment takes nothing.
+    /// With [`lines`](Call::lines), a late payment succeeds too: it locks the units again that the
+    /// order has lost, or fails with `insufficient_stock`. It never takes more than those, so a
+    /// second payment takes nothing.
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
         self.call(Ok(Verb::Reserve))
     }
 
-    /// The order is over: unlocks its locked units, releases the paid ones, and gives up the expired ones. Shipped units stay
-    /// shipped. A later payment fails, and a later [lock](Self::lock) opens the order again.
+    /// The order is over: unlocks its locked units, releases the paid ones, and gives up the
+    /// expired ones. Shipped units stay shipped. A later payment fails, and a later
+    /// [lock](Self::lock) opens the order again.
     ///
     /// Succeeds for a known order in any state, and fails with `not_found` for an unknown one.
     pub fn cancel(&self) -> Call<'a, MoveOrder> {
         self.call(Ok(Verb::Cancel))
     }
 
-    /// Unlocks all its locked units. Unlike after [`cancel`](Self::cancel), a late payment can still take expired units.
+    /// Unlocks all its locked units. Unlike after [`cancel`](Self::cancel), a late payment can
+    /// still take expired units.
     pub fn unlock(&self) -> Call<'a, MoveOrder> {
         self.call(Ok(Verb::Unlock))
     }
@@ -156,8 +161,9 @@ impl<'a> Order<'a> {
         self.call(Ok(Verb::Deduct))
     }
 
-    /// Shipped units came back: makes them available again. Fails with `hold_exceeded` beyond the units that were
-    /// shipped and not yet returned. The log has an `add`, with the reason `returned` unless another one is set.
+    /// Shipped units came back: makes them available again. Fails with `hold_exceeded` beyond the
+    /// units that were shipped and not yet returned. The log has an `add`, with the reason
+    /// `returned` unless another one is set.
     pub fn return_lines(
         &self,
         lines: impl IntoIterator<Item = impl Into<Line>>,
@@ -165,8 +171,8 @@ impl<'a> Order<'a> {
         self.call(Ok(Verb::Return)).lines(lines)
     }
 
-    /// Sets when all its locked units expire, counted from now and rounded up to seconds. The time may be shorter than
-    /// the present one. Fails like [`reserve`](Self::reserve).
+    /// Sets when all its locked units expire, counted from now and rounded up to seconds. The time
+    /// may be shorter than the present one. Fails like [`reserve`](Self::reserve).
     pub fn extend(&self, expires_in: Duration) -> Call<'a, MoveOrder> {
         self.call(whole_seconds(expires_in).map(Verb::Extend))
     }
@@ -185,15 +191,15 @@ impl<'a> Order<'a> {
 }
 
 impl Call<'_, LockOrder> {
-    /// Sets when the units are available again if the order is not paid, rounded up to seconds. At most ten years. By
-    /// default they stay locked.
+    /// Sets when the units are available again if the order is not paid, rounded up to seconds. At
+    /// most ten years. By default they stay locked.
     pub fn expires_in(mut self, expires_in: Duration) -> Self {
         self.action.expires_in = Some(expires_in);
         self
     }
 
-    /// Names the customer, whom a [limit](Line::limit) needs: 1 to 64 visible ASCII characters. The first lock of an
-    /// order fixes its customer, or none. Later locks may leave it out.
+    /// Names the customer, whom a [limit](Line::limit) needs: 1 to 64 visible ASCII characters. The
+    /// first lock of an order fixes its customer, or none. Later locks may leave it out.
     pub fn customer(mut self, customer: impl Into<String>) -> Self {
         self.action.customer = Some(customer.into());
         self
@@ -201,15 +207,17 @@ impl Call<'_, LockOrder> {
 
     /// Makes the lines all that the order has locked. If that fails, the order keeps what it had.
     ///
-    /// Units that the order holds already stay its own, even if the article is sold out. Paid units are not touched. All
-    /// lines get the new expiry, and units that expired earlier are given up. The response has a record for each line, and
-    /// then one for each record that has left the cart.
+    /// Units that the order holds already stay its own, even if the article is sold out. Paid units
+    /// are not touched. All lines get the new expiry, and units that expired earlier are given up.
+    /// The response has a record for each line, and then one for each record that has left the
+    /// cart.
     pub fn replace(mut self) -> Self {
         self.action.replace = true;
         self
     }
 
-    /// Sends the lock. Returns its response, and the units that the order has lost by expiry and not locked again.
+    /// Sends the lock. Returns its response, and the units that the order has lost by expiry and
+    /// not locked again.
     ///
     /// # Cancel safety
     ///
@@ -244,8 +252,8 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
 }
 
 impl Call<'_, MoveOrder> {
-    /// Moves just these units, all or nothing. By default the call moves all that the order holds. Not for an extension
-    /// or a cancellation.
+    /// Moves just these units, all or nothing. By default the call moves all that the order holds.
+    /// Not for an extension or a cancellation.
     pub fn lines(mut self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Self {
         self.action.lines = Some(lines.into_iter().map(Into::into).collect());
         self

@@ -26,7 +26,8 @@ pub struct OrderStatus {
     pub next: Option<u64>,
 }
 
-/// What has become of an order's units of one record. The totals are `None` once an older version has changed the hold.
+/// What has become of an order's units of one record. The totals are `None` once an older version
+/// has changed the hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LineStatus {
@@ -56,7 +57,8 @@ impl Order<'_> {
         self.status_page(None, PageSize::clamped(MAX_PAGE)).await
     }
 
-    /// Like [`status`](Self::status), with any page of the lines. `cursor` is the `next` of the previous page.
+    /// Like [`status`](Self::status), with any page of the lines. `cursor` is the `next` of the
+    /// previous page.
     pub async fn status_page(
         &self,
         cursor: Option<u64>,
@@ -94,7 +96,8 @@ fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
 }
 
 impl Inventory {
-    /// Adds to the error what has become of the units that an order lacks, or where a missing article is.
+    /// Adds to the error what has become of the units that an order lacks, or where a missing
+    /// article is.
     pub(super) async fn explain(&self, error: Error) -> Error {
         match error.order_id().cloned() {
             Some(order_id) => self.add_totals(error, &order_id).await,
@@ -102,8 +105,8 @@ impl Inventory {
         }
     }
 
-    /// Adds the totals of an order to an error. If they cannot be read, the error is that of the read: a rejection without
-    /// its totals could make a shop refund an order that is paid.
+    /// Adds the totals of an order to an error. If they cannot be read, the error is that of the
+    /// read: a rejection without its totals could make a shop refund an order that is paid.
     pub(super) async fn add_totals(&self, error: Error, order_id: &OrderId) -> Error {
         match Box::pin(self.store().all_holds(order_id)).await {
             Ok(Some(holds)) => error

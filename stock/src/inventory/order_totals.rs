@@ -4,7 +4,8 @@ use crate::domain::hold::Held;
 use crate::domain::hold_row::{HoldRow, Totals};
 use crate::domain::operation::StockKey;
 
-/// What has become of all units of an order. The five totals are `None` once an older version has changed a hold.
+/// What has become of all units of an order. The five totals are `None` once an older version has
+/// changed a hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderTotals {

@@ -1,7 +1,7 @@
 //! The one way to read from the database, past the caches.
 //!
-//! A read comes after the changes that it must show. It also tells the cache which versions it has shown, so that reads
-//! from one instance never go back in time.
+//! A read comes after the changes that it must show. It also tells the cache which versions it has
+//! shown, so that reads from one instance never go back in time.
 
 use std::collections::HashMap;
 
@@ -18,7 +18,8 @@ use crate::domain::sku::WithSku;
 use crate::store::feed::Changes;
 use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 
-/// The orders that a read waits for, if Redis has accepted them for resident records and the database lacks them.
+/// The orders that a read waits for, if Redis has accepted them for resident records and the
+/// database lacks them.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Awaited<'a> {
     Nothing,
@@ -71,7 +72,8 @@ impl Inventory {
             .collect())
     }
 
-    /// Returns the records of these variants in all warehouses. The records of one variant come oldest first.
+    /// Returns the records of these variants in all warehouses. The records of one variant come
+    /// oldest first.
     pub(crate) async fn records_of_variants(
         &self,
         variant_ids: &[Id],
@@ -90,7 +92,8 @@ impl Inventory {
         Ok(records)
     }
 
-    /// The stock with which records were created, by their numbers. Leaves out those whose log was pruned.
+    /// The stock with which records were created, by their numbers. Leaves out those whose log was
+    /// pruned.
     pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, Error> {
         Ok(self.store().first_stocks(ids).await?)
     }

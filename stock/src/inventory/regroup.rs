@@ -12,8 +12,8 @@ use crate::domain::operation::{Id, StockKey};
 const REASON: &str = "regrouped";
 
 impl Inventory {
-    /// Gives all records of each variant its product, all or nothing. `products` maps variants to products. The call can
-    /// be retried.
+    /// Gives all records of each variant its product, all or nothing. `products` maps variants to
+    /// products. The call can be retried.
     pub(crate) async fn regroup(&self, products: &HashMap<Id, Id>) -> Result<(), Error> {
         let variant_ids: Vec<_> = products.keys().copied().collect();
         let records = self.records_of_variants(&variant_ids).await?;

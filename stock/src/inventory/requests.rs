@@ -24,8 +24,9 @@ pub struct EarlierAnswer {
 }
 
 impl Inventory {
-    /// Applies a request completely or not at all, and returns when it is durable. If the request is retried with
-    /// the same id, it changes nothing and gets the same response. A rejection names the [line](Error::line) of its change.
+    /// Applies a request completely or not at all, and returns when it is durable. If the request
+    /// is retried with the same id, it changes nothing and gets the same response. A rejection
+    /// names the [line](Error::line) of its change.
     ///
     /// The resident repository acknowledges a `lock` as soon as Redis has accepted it.
     ///
@@ -46,8 +47,9 @@ impl Inventory {
         }
     }
 
-    /// Applies valid requests independently of each other, in one transaction where the repository can. Returns their
-    /// results in the same order. A request fails soon if another transaction keeps its rows locked.
+    /// Applies valid requests independently of each other, in one transaction where the repository
+    /// can. Returns their results in the same order. A request fails soon if another transaction
+    /// keeps its rows locked.
     #[cfg(feature = "service")]
     pub(crate) async fn apply_each(
         &self,
@@ -62,7 +64,8 @@ impl Inventory {
         verdicts.map(result).collect()
     }
 
-    /// Returns the response to the request with this id. `None` if it was not applied yet: it may still be in flight.
+    /// Returns the response to the request with this id. `None` if it was not applied yet: it may
+    /// still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
         let entries = self.find_request(id).await?;
         if entries.is_empty() {

@@ -1,9 +1,10 @@
 //! Finds the variants of SKUs and the SKUs of variants, in a cache or else in the database.
 //!
-//! The variant of a SKU never changes, so instances need not tell each other of one. The SKU of a variant changes with a
-//! rename, which other instances see when their entry expires. Only a restored database can have other
-//! bindings. So they are dropped with the cached records by `stock cache clear`, and after five minutes. That a binding
-//! is missing is cached only for the SKUs in responses.
+//! The variant of a SKU never changes, so instances need not tell each other of one. The SKU of a
+//! variant changes with a rename, which other instances see when their entry expires. Only a
+//! restored database can have other bindings. So they are dropped with the cached records by `stock
+//! cache clear`, and after five minutes. That a binding is missing is cached only for the SKUs in
+//! responses.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -54,7 +55,8 @@ impl SkuCache {
         self.renames.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// Drops what is cached about a SKU and a variant that were just bound. It is from before a restore.
+    /// Drops what is cached about a SKU and a variant that were just bound. It is from before a
+    /// restore.
     pub(super) fn forget(&self, sku: &Sku, variant_id: Id) {
         self.variants.0.lock().remove(sku);
         self.skus.0.lock().remove(&variant_id);
@@ -75,7 +77,8 @@ impl Inventory {
         Ok(keys.map_err(Error::without_line)?[0])
     }
 
-    /// Like [`key`](Self::key) for several records, in their order. Only SKUs that are not cached need the database.
+    /// Like [`key`](Self::key) for several records, in their order. Only SKUs that are not cached
+    /// need the database.
     pub async fn keys(&self, names: &[RecordName]) -> Result<Vec<StockKey>, Error> {
         let mut skus = Vec::new();
         for (index, name) in names.iter().enumerate() {
@@ -90,8 +93,8 @@ impl Inventory {
             .collect()
     }
 
-    /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU cannot be a retry, so it
-    /// is a conflict if its id is used.
+    /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU
+    /// cannot be a retry, so it is a conflict if its id is used.
     pub(crate) async fn keys_of_request(
         &self,
         id: &RequestId,
@@ -104,9 +107,9 @@ impl Inventory {
         {
             return keys;
         }
-        // A SKU was unknown, yet the request id is already in the log. Look the SKUs up again before reporting a
-        // conflict. Between the two reads above, the SKU may have been created, and a concurrent retry of this same
-        // request may have succeeded.
+        // A SKU was unknown, yet the request id is already in the log. Look the SKUs up again
+        // before reporting a conflict. Between the two reads above, the SKU may have been created,
+        // and a concurrent retry of this same request may have succeeded.
         match self.keys(names).await {
             Err(error) if is_unknown(&error) => Err(Rejection::Conflict {
                 request_id: id.clone(),
@@ -149,8 +152,9 @@ impl Inventory {
         Ok(found)
     }
 
-    /// Like [`skus_of`](Self::skus_of), for the response to a change. A variant without a SKU costs no query each time. So
-    /// a SKU that another instance has given it may be missing for five minutes.
+    /// Like [`skus_of`](Self::skus_of), for the response to a change. A variant without a SKU costs
+    /// no query each time. So a SKU that another instance has given it may be missing for five
+    /// minutes.
     pub(crate) async fn skus_to_show(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
         let clearings = self.clearings_of_skus();
         let (mut found, missing) = self.skus.skus.split(variant_ids, clearings);

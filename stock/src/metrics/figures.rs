@@ -38,8 +38,8 @@ impl Figures {
         self.get(name) - then.get(name)
     }
 
-    /// The number of new values of a histogram since `then`, by upper bound. Each value is counted once. The last bound
-    /// is infinite.
+    /// The number of new values of a histogram since `then`, by upper bound. Each value is counted
+    /// once. The last bound is infinite.
     fn buckets(&self, then: &Self, name: &str) -> Vec<(f64, f64)> {
         let prefix = format!("{name}_bucket{{");
         let bound = |key: &str| {
@@ -58,7 +58,8 @@ impl Figures {
             .filter_map(|key| Some((bound(key)?, self.since(then, key))))
             .collect();
         buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
-        // Subtract the previous bucket from each bucket, because Prometheus' buckets are cumulative.
+        // Subtract the previous bucket from each bucket, because Prometheus' buckets are
+        // cumulative.
         for index in (1..buckets.len()).rev() {
             buckets[index].1 -= buckets[index - 1].1;
         }

@@ -40,8 +40,8 @@ impl Connection {
         response_timeout: Duration,
         hear: impl Fn(&str) + Send + Sync + 'static,
     ) -> RedisResult<Self> {
-        // Use RESP3. Only then does the client notice a closed connection, and can subscribe and send commands on the
-        // same connection.
+        // Use RESP3. Only then does the client notice a closed connection, and can subscribe and
+        // send commands on the same connection.
         let settings = info
             .redis_settings()
             .clone()
@@ -71,10 +71,11 @@ impl Connection {
         Ok(Self { commands, end })
     }
 
-    /// Warns if the records in this Redis belong to another database. An empty Redis gets the name of this one.
+    /// Warns if the records in this Redis belong to another database. An empty Redis gets the name
+    /// of this one.
     pub(crate) async fn compare_database(&mut self, database: &str) {
-        // Strip the user from the database's address, because instances may log in to the same database as different
-        // users.
+        // Strip the user from the database's address, because instances may log in to the same
+        // database as different users.
         let database = database.rsplit('@').next().unwrap_or_default();
         let mut both = redis::pipe();
         both.cmd("SET")
@@ -99,8 +100,8 @@ impl Connection {
     }
 }
 
-/// Rejects a node of Redis Cluster, a Sentinel, and a sharded database. They accept a connection, and then reject most
-/// commands.
+/// Rejects a node of Redis Cluster, a Sentinel, and a sharded database. They accept a connection,
+/// and then reject most commands.
 async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let mut hello = redis::cmd("HELLO");
     let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
@@ -117,8 +118,9 @@ async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     Err((kind, "this server is not supported", why.to_owned()).into())
 }
 
-/// Whether the server rejects a script with keys of two hash slots. Some sharded databases allow plain commands across
-/// slots, so only a script shows it. Other rejections are left to the real calls.
+/// Whether the server rejects a script with keys of two hash slots. Some sharded databases allow
+/// plain commands across slots, so only a script shows it. Other rejections are left to the real
+/// calls.
 async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     let script = Script::new("return 0");
     let mut call = script.key(DATABASE);
@@ -136,7 +138,8 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     }
 }
 
-/// A server that does not know a command repeats its arguments. Those of the login contain the password.
+/// A server that does not know a command repeats its arguments. Those of the login contain the
+/// password.
 fn without_arguments(error: RedisError) -> RedisError {
     match error
         .detail()
@@ -155,8 +158,8 @@ pub(crate) struct Failures {
 }
 
 impl Failures {
-    /// Logs each cause once. Returns how long to wait before the next attempt, so that a server that rejects its clients
-    /// does not get more and more logins.
+    /// Logs each cause once. Returns how long to wait before the next attempt, so that a server
+    /// that rejects its clients does not get more and more logins.
     pub(crate) fn add(&mut self, redis: &ConnectionInfo, error: &RedisError) -> Duration {
         if self.causes.insert(error.to_string()) {
             tracing::warn!(address = %redis.addr(), error = %chain(error), "Redis cannot be used");

@@ -1,4 +1,5 @@
-//! Stock records as Redis hashes, and the messages between instances about them. The messages keep caches up to date.
+//! Stock records as Redis hashes, and the messages between instances about them. The messages keep
+//! caches up to date.
 
 use std::fmt;
 
@@ -49,8 +50,8 @@ pub(crate) fn record(key: StockKey, values: &[Value]) -> Option<StockRecord> {
     })
 }
 
-/// The channel for messages between instances that use this database number. Channels have no database number of their
-/// own, so it is part of the name unless it is 0.
+/// The channel for messages between instances that use this database number. Channels have no
+/// database number of their own, so it is part of the name unless it is 0.
 pub(crate) fn channel(db: i64) -> String {
     if db == 0 {
         "product_stock:changed".to_owned()

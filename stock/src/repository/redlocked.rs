@@ -1,8 +1,10 @@
-//! The repository with group commit: many requests share a transaction, and single changes are made under leases.
+//! The repository with group commit: many requests share a transaction, and single changes are made
+//! under leases.
 //!
-//! A change of one record needs the Redlock lease of the record, which keeps the changes of different processes in
-//! order. A request over several records, a *basket*, takes no lease. Each transaction locks its rows in the database,
-//! so the stock is correct even if leases fail. While the lock nodes have no quorum, changes go on without leases.
+//! A change of one record needs the Redlock lease of the record, which keeps the changes of
+//! different processes in order. A request over several records, a *basket*, takes no lease. Each
+//! transaction locks its rows in the database, so the stock is correct even if leases fail. While
+//! the lock nodes have no quorum, changes go on without leases.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,8 +42,8 @@ impl Redlocked {
         Self { engine }
     }
 
-    /// How long a request may wait for leases and rows before it begins. After that it is rejected and never applied.
-    /// The default is 15 seconds.
+    /// How long a request may wait for leases and rows before it begins. After that it is rejected
+    /// and never applied. The default is 15 seconds.
     #[must_use]
     pub fn wait(mut self, wait: Duration) -> Self {
         self.engine = self.engine.wait(wait);

@@ -1,32 +1,35 @@
-//! The repository that takes orders in Redis. Redis decides only whether an order can be placed. The database does
-//! everything else.
+//! The repository that takes orders in Redis. Redis decides only whether an order can be placed.
+//! The database does everything else.
 //!
-//! A record becomes resident when it is first locked here. Redis then has its newest row and counts the units of orders
-//! that the database does not have yet, the *pending* units. It promises `available_stock` minus `pending`. A script
-//! takes the units and adds the order to a stream, and the caller gets its response. The sync task writes these orders to
-//! the database through the normal repository.
+//! A record becomes resident when it is first locked here. Redis then has its newest row and counts
+//! the units of orders that the database does not have yet, the *pending* units. It promises
+//! `available_stock` minus `pending`. A script takes the units and adds the order to a stream, and
+//! the caller gets its response. The sync task writes these orders to the database through the
+//! normal repository.
 //!
-//! All other operations run in the database, after the orders of their records were written. Counting stock, requests
-//! that mix locks with other operations, and those that the stream cannot carry (see `route`) first end the residence
-//! of their records. Other repositories reject every change of a resident record until it is
-//! [released](Resident::release).
+//! All other operations run in the database, after the orders of their records were written.
+//! Counting stock, requests that mix locks with other operations, and those that the stream cannot
+//! carry (see `route`) first end the residence of their records. Other repositories reject every
+//! change of a resident record until it is [released](Resident::release).
 //!
 //! # What may be lost
 //!
-//! A response to a lock says that *Redis* has the order. The database has it some milliseconds later, or after
-//! [`ResidentConfig::lag`]. **If Redis loses data in between, these orders are lost, although they were acknowledged**:
-//! without persistence all that were not written yet, with `appendfsync everysec` about the last second of them, with
-//! `appendfsync always` none. Their units are available again. Nothing that the database has is lost, and no unit is sold
-//! twice while Redis keeps its data. All instances must use the same Redis.
+//! A response to a lock says that *Redis* has the order. The database has it some milliseconds
+//! later, or after [`ResidentConfig::lag`]. **If Redis loses data in between, these orders are
+//! lost, although they were acknowledged**: without persistence all that were not written yet, with
+//! `appendfsync everysec` about the last second of them, with `appendfsync always` none. Their
+//! units are available again. Nothing that the database has is lost, and no unit is sold twice
+//! while Redis keeps its data. All instances must use the same Redis.
 //!
 //! Responses to locks have the version that was written last.
 //!
 //! # Request ids
 //!
-//! An order is looked up in the log before Redis takes it, and all other requests claim their ids in Redis. So a
-//! request is replayed or rejected as with the other repositories, wherever the earlier request with its id is. Two
-//! cases escape: the database does not respond, or another kind of repository uses the id while the order waits. The
-//! order then keeps its units, and is logged under a new id.
+//! An order is looked up in the log before Redis takes it, and all other requests claim their ids
+//! in Redis. So a request is replayed or rejected as with the other repositories, wherever the
+//! earlier request with its id is. Two cases escape: the database does not respond, or another kind
+//! of repository uses the id while the order waits. The order then keeps its units, and is logged
+//! under a new id.
 
 mod batcher;
 mod journal;
@@ -70,23 +73,27 @@ pub use self::redis::RefusedOrder;
 pub struct ResidentConfig {
     /// The Redis that takes the orders. It must not evict.
     pub redis: RedisResult<ConnectionInfo>,
-    /// The name of the database. The repository warns if this Redis has the records of another one. Never unless set.
+    /// The name of the database. The repository warns if this Redis has the records of another
+    /// one. Never unless set.
     pub database: Option<String>,
     /// How many orders may wait to be written, of all instances together. More are rejected as
     /// [`RepositoryError::Overloaded`]. One million unless set, which takes some 300 MB of Redis.
     pub backlog: u64,
     /// How long orders may wait before they are written. Zero unless set.
     ///
-    /// With a lag, a rush has the whole machine and the database for itself, and the orders are written afterwards. They
-    /// are written sooner if another operation, a log or a list of holds needs them, or if half of the `backlog` is used.
-    /// If Redis loses data, all waiting orders are lost. The time of a hold begins when it is written.
+    /// With a lag, a rush has the whole machine and the database for itself, and the orders are
+    /// written afterwards. They are written sooner if another operation, a log or a list of holds
+    /// needs them, or if half of the `backlog` is used. If Redis loses data, all waiting orders
+    /// are lost. The time of a hold begins when it is written.
     pub lag: Duration,
-    /// How long a request is tried again while Redis does not respond or a record is being loaded. Ten seconds unless set.
+    /// How long a request is tried again while Redis does not respond or a record is being loaded.
+    /// Ten seconds unless set.
     pub patience: Duration,
 }
 
 impl ResidentConfig {
-    /// Orders are taken in this Redis: a [`RedisAddress`](crate::redis_address::RedisAddress) or a URL.
+    /// Orders are taken in this Redis: a [`RedisAddress`](crate::redis_address::RedisAddress) or a
+    /// URL.
     #[must_use]
     pub fn new(redis: impl IntoConnectionInfo) -> Self {
         let (lag, patience) = (Duration::ZERO, Duration::from_secs(10));
@@ -100,8 +107,8 @@ impl ResidentConfig {
     }
 }
 
-/// Takes orders in Redis and writes them to the database. Needs a Tokio runtime. Stops writing when it is dropped;
-/// [`close`](Self::close) writes everything first.
+/// Takes orders in Redis and writes them to the database. Needs a Tokio runtime. Stops writing when
+/// it is dropped; [`close`](Self::close) writes everything first.
 #[derive(Debug)]
 pub struct Resident {
     writer: Redlocked,
@@ -127,8 +134,9 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::ResidentUnavailable`] if Redis does not respond or cannot keep records: it evicts, or it is a
-    /// replica or a cluster. [`RepositoryError::Store`] if the journal cannot be written; it is kept then.
+    /// [`RepositoryError::ResidentUnavailable`] if Redis does not respond or cannot keep records:
+    /// it evicts, or it is a replica or a cluster. [`RepositoryError::Store`] if the journal cannot
+    /// be written; it is kept then.
     pub async fn open(
         store: Arc<Store>,
         redlock: Redlock,
@@ -174,7 +182,8 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// As [`settle`](Self::settle). Another instance writes what is left, or this one when it starts again.
+    /// As [`settle`](Self::settle). Another instance writes what is left, or this one when it
+    /// starts again.
     ///
     /// # Cancel safety
     ///
@@ -233,7 +242,8 @@ impl StockRepository for Resident {
         Box::pin(join_all(jobs.into_iter().map(|job| self.run(job))))
     }
 
-    /// The record with the units that Redis has promised. Its version is the one that was written last.
+    /// The record with the units that Redis has promised. Its version is the one that was written
+    /// last.
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
         Box::pin(self.promised(key))
     }

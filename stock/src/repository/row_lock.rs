@@ -1,7 +1,7 @@
 //! The repository that leaves everything to the database: one request, one transaction, row locks.
 //!
-//! It takes no lease and has no fencing token. A row keeps its largest token, so holders of old leases are still
-//! rejected.
+//! It takes no lease and has no fencing token. A row keeps its largest token, so holders of old
+//! leases are still rejected.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::domain::unit_of_work::Answer;
 use crate::engine::{Engine, Job, Transactions, Verdict};
 use crate::store::Store;
 
-/// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of the row's.
+/// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of
+/// the row's.
 #[derive(Debug, Clone)]
 pub struct RowLock {
     engine: Engine,

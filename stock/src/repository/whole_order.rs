@@ -1,8 +1,9 @@
 //! Finds the records of a whole order, so that a repository can lock their rows.
 //!
-//! Which rows a payment needs is written in the order's holds, but a transaction has to name its rows before it reads
-//! anything. So the job starts with the likely rows. The transaction then reads the holds, and decides. If it needs
-//! other rows, it changes nothing and names them, and the job starts over.
+//! Which rows a payment needs is written in the order's holds, but a transaction has to name its
+//! rows before it reads anything. So the job starts with the likely rows. The transaction then
+//! reads the holds, and decides. If it needs other rows, it changes nothing and names them, and the
+//! job starts over.
 
 use std::sync::atomic::Ordering;
 
@@ -24,9 +25,9 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
 ) -> Verdict {
     let request = order.request()?;
     if request.order_kind() != Some(&OrderKind::Lock { customer: None }) {
-        // A request such as a payment must see all units that its order or customer holds. Some may be locked only in
-        // Redis so far, in any record. So first write all waiting orders to the database. Only a lock without a
-        // customer skips this.
+        // A request such as a payment must see all units that its order or customer holds. Some may
+        // be locked only in Redis so far, in any record. So first write all waiting orders to the
+        // database. Only a lock without a customer skips this.
         repository.write_back(&[]).await?;
     }
     let store = repository.store();
@@ -42,9 +43,10 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
         match repository.run(job).await {
             Err(Failure::NeedsRows { keys, .. }) => needed.extend(keys),
             contended @ Err(Failure::Error(RepositoryError::LockContended { .. })) => {
-                // The job could not get the lock of a record. That may be the wrong record, because `likely_rows`
-                // guesses the default warehouse for a line that names none. Note whether the order has units in other
-                // warehouses, so that the client's retry looks its records up instead.
+                // The job could not get the lock of a record. That may be the wrong record, because
+                // `likely_rows` guesses the default warehouse for a line that names none. Note
+                // whether the order has units in other warehouses, so that the client's retry looks
+                // its records up instead.
                 let holds = Box::pin(store.holds_for(&request))
                     .await
                     .unwrap_or_default();
@@ -58,7 +60,8 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository.run(job).await
 }
 
-/// Returns the rows in which a request, such as a payment, probably moves units. Empty for a lock, whose lines name its rows.
+/// Returns the rows in which a request, such as a payment, probably moves units. Empty for a lock,
+/// whose lines name its rows.
 async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
     let Some(order) = request.order.as_ref().filter(|_| request.follows_holds()) else {
         return Ok(Vec::new());
@@ -70,12 +73,13 @@ async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, 
     Ok(rows_of_holds(order, &Vec::from_iter(&holds)))
 }
 
-/// Returns the rows that the lines name, which saves a query. `None` if only the order's holds can tell:
+/// Returns the rows that the lines name, which saves a query. `None` if only the order's holds can
+/// tell:
 ///
 /// - There are no lines.
 /// - A line names no warehouse, and the shop sells from other warehouses than the default one.
-/// - The lines name one variant in several warehouses. The order probably holds just one of these records, and a change
-///   of one record needs its lease. A job with several rows would take none.
+/// - The lines name one variant in several warehouses. The order probably holds just one of these
+///   records, and a change of one record needs its lease. A job with several rows would take none.
 fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     let named = |line: &Portion| line.keys().chain([line.first_key()]).collect::<Vec<_>>();
     let keys: Vec<_> = lines.iter().flat_map(named).collect();
@@ -89,8 +93,9 @@ fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     (is_one_record || has_several_variants).then_some(keys)
 }
 
-/// Returns the rows that the request needs if the order has these holds. Returns no rows if the request would be rejected.
-/// The rejection is left to the transaction, because the request may be a retry.
+/// Returns the rows that the request needs if the order has these holds. Returns no rows if the
+/// request would be rejected. The rejection is left to the transaction, because the request may be
+/// a retry.
 fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
     if order.kind == OrderKind::Cancel {
         return order.records_to_end(holds);

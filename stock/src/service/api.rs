@@ -1,7 +1,8 @@
 //! The routes of the API. Handlers turn JSON into the library's types, and call the inventory.
 //!
-//! Reading order: `input` and `numbers` (requests), `stocks`, `levels`, `creation`, `skus`, `operations`, `orders`,
-//! `changes`, `response`, `health`, `room`. `description` makes the OpenAPI description from the handlers.
+//! Reading order: `input` and `numbers` (requests), `stocks`, `levels`, `creation`, `skus`,
+//! `operations`, `orders`, `changes`, `response`, `health`, `room`. `description` makes the OpenAPI
+//! description from the handlers.
 
 mod changes;
 mod creation;

@@ -1,7 +1,7 @@
 //! The state that all handlers share, and how they run reads and changes.
 //!
-//! A change continues if its client disconnects, and keeps its write permit until it is done. Reads have separate permits,
-//! so they never wait for changes.
+//! A change continues if its client disconnects, and keeps its write permit until it is done. Reads
+//! have separate permits, so they never wait for changes.
 
 use std::borrow::Borrow;
 use std::panic::AssertUnwindSafe;
@@ -34,7 +34,8 @@ const WATCHERS: usize = 64;
 /// An argument of every handler.
 pub(super) type App = Arc<Shared>;
 
-/// A change's place in the queue, and the memory of its body. The change keeps both if its client disconnects.
+/// A change's place in the queue, and the memory of its body. The change keeps both if its client
+/// disconnects.
 #[derive(Debug)]
 pub(super) struct WritePermit {
     _place: OwnedSemaphorePermit,
@@ -72,7 +73,8 @@ impl Shared {
         room: ControlRoom,
         closing: CancellationToken,
     ) -> Self {
-        // Limit writes to three quarters of the client connections, so that the rest stay free for reads.
+        // Limit writes to three quarters of the client connections, so that the rest stay free for
+        // reads.
         let writes = settings
             .base
             .queue
@@ -161,8 +163,8 @@ impl Shared {
             .map_err(|_| Problem::internal())??)
     }
 
-    /// Runs the work of the request with this id, and counts its outcome. The work continues if the client disconnects.
-    /// After the request timeout its outcome is unknown.
+    /// Runs the work of the request with this id, and counts its outcome. The work continues if the
+    /// client disconnects. After the request timeout its outcome is unknown.
     pub(super) async fn apply<T: Borrow<Answer> + Send + 'static>(
         &self,
         permit: WritePermit,

@@ -1,4 +1,5 @@
-//! The data of the control room: the state of the instance and its lock nodes, updated every second.
+//! The data of the control room: the state of the instance and its lock nodes, updated every
+//! second.
 //!
 //! One task checks the nodes for all open pages, and keeps only the latest results.
 
@@ -232,7 +233,8 @@ impl Observer {
         }
     }
 
-    /// The busiest records whose requests this instance forwards, each with the address of the writer.
+    /// The busiest records whose requests this instance forwards, each with the address of the
+    /// writer.
     fn writers(&self) -> Vec<Writer> {
         let forwarding = self.forwarding.as_ref();
         let Some((forwarding, address)) = forwarding.and_then(|it| Some((it, it.other_writer()?)))

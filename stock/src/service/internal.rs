@@ -1,4 +1,5 @@
-//! The routes for other instances. They accept no token of the service, only the credentials of [`forwarding`].
+//! The routes for other instances. They accept no token of the service, only the credentials of
+//! [`forwarding`].
 
 use std::sync::Arc;
 

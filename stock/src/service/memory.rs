@@ -13,7 +13,8 @@ const BYTES_OF_EACH: usize = 8 * 1024;
 /// The bytes that larger bodies share.
 const BYTES_OF_ALL: usize = 64 * 1024 * 1024;
 
-/// What a line of a waiting request takes: parsed, checked, and as a change of its job. Its text may have only 25 bytes.
+/// What a line of a waiting request takes: parsed, checked, and as a change of its job. Its text
+/// may have only 25 bytes.
 const BYTES_OF_LINE: usize = 1024;
 
 /// The lines that each body may have for itself.

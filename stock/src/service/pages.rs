@@ -1,5 +1,5 @@
-//! The pages: the control room with its views of records and orders, and the page for trying requests. Their files are
-//! part of the program, and they load nothing from other hosts.
+//! The pages: the control room with its views of records and orders, and the page for trying
+//! requests. Their files are part of the program, and they load nothing from other hosts.
 
 use axum::Router;
 use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
@@ -10,7 +10,8 @@ use utoipa_swagger_ui::{Config, SwaggerUi};
 
 use super::app::App;
 
-/// The path of each file, and its text. They need no token: the page asks for it before it reads any data.
+/// The path of each file, and its text. They need no token: the page asks for it before it reads
+/// any data.
 pub(super) const FILES: [(&str, &str); 16] = [
     ("/", include_str!("pages/room.html")),
     ("/room.css", include_str!("pages/room.css")),
@@ -69,7 +70,8 @@ fn control_room() -> Router<App> {
         .fold(Router::new(), |router, (path, text)| {
             let headers = [
                 (CONTENT_TYPE, content_type(path)),
-                // Make browsers revalidate the file, because it can change with an upgrade of the program.
+                // Make browsers revalidate the file, because it can change with an upgrade of the
+                // program.
                 (CACHE_CONTROL, "no-cache"),
                 (CONTENT_SECURITY_POLICY, POLICY),
             ];

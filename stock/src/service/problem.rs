@@ -1,4 +1,5 @@
-//! Error responses: `application/problem+json` with a stable code. The only place that turns errors into statuses.
+//! Error responses: `application/problem+json` with a stable code. The only place that turns errors
+//! into statuses.
 
 mod code;
 mod detail;
@@ -52,7 +53,8 @@ pub(super) struct ProblemBody {
     code: Code,
     /// The error, for people.
     detail: String,
-    /// The id of the request whose outcome is unknown. Retry the request with it: it is applied only once.
+    /// The id of the request whose outcome is unknown. Retry the request with it: it is applied
+    /// only once.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     request_id: Option<String>,
@@ -200,7 +202,8 @@ impl IntoResponse for Problem {
         let mut response = (status, [(CONTENT_TYPE, MEDIA_TYPE)], text).into_response();
         let headers = response.headers_mut();
         if let Some(after) = retry_after {
-            // Round up to whole seconds, and to at least one, because `Retry-After` has no fractions.
+            // Round up to whole seconds, and to at least one, because `Retry-After` has no
+            // fractions.
             let seconds = after.as_secs() + u64::from(after.subsec_nanos() > 0);
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds.max(1)));
         }
@@ -299,7 +302,8 @@ pub(super) fn to_problem(response: Response) -> Response {
     Problem::new(code, "the service cannot do that").into_response()
 }
 
-/// The response to a method that the path does not support. Paths that OpenAPI does not list are pages.
+/// The response to a method that the path does not support. Paths that OpenAPI does not list are
+/// pages.
 pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
     let methods = path
         .into_iter()

@@ -1,8 +1,8 @@
 //! Checks whether the database, the lock nodes and the Redis of resident records work.
 //!
-//! The check takes a lock, because a node can respond and still reject every lock. If lock nodes fail, all instances are
-//! affected alike and go on selling, so they stay ready. `/readyz` needs no token, so its response names no address, and
-//! quotes no server's error.
+//! The check takes a lock, because a node can respond and still reject every lock. If lock nodes
+//! fail, all instances are affected alike and go on selling, so they stay ready. `/readyz` needs no
+//! token, so its response names no address, and quotes no server's error.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -107,10 +107,12 @@ async fn check_parts(instance: &Instance) -> Condition {
     let mut missing_grants = Vec::new();
     let schema = async {
         let schema = instance.store().check_migrations().await;
-        // Check the grants even if the schema check has failed, because a missing grant may be the cause.
+        // Check the grants even if the schema check has failed, because a missing grant may be the
+        // cause.
         let grants = instance.store().missing_grants(FOR_ORDERS).await;
-        // If the query for the database privileges fails, assume that none is missing. A server that has reached its
-        // limit of prepared statements rejects that query, but can still process orders.
+        // If the query for the database privileges fails, assume that none is missing. A server
+        // that has reached its limit of prepared statements rejects that query, but can still
+        // process orders.
         missing_grants = grants.unwrap_or_default();
         is_schema_newer = schema?;
         Ok(())
@@ -174,8 +176,9 @@ async fn levels(instance: &Instance) -> Option<Fault> {
         Ok(())
     };
     let silent = fault_of("levels", &"their Redis", response).await;
-    // If Redis is out of memory, report only that writes fail, and not that this instance is unusable. Reads still
-    // work. All instances share this Redis, so sending clients to another instance would not help.
+    // If Redis is out of memory, report only that writes fail, and not that this instance is
+    // unusable. Reads still work. All instances share this Redis, so sending clients to another
+    // instance would not help.
     let full = is_full.then(|| Fault {
         why: "levels: Redis is full".to_owned(),
         cause: "the Redis of resident records has reached maxmemory, and refuses orders".to_owned(),
@@ -202,7 +205,8 @@ async fn fault_of(
     }
 }
 
-/// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no lock is needed.
+/// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no
+/// lock is needed.
 async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     if instance.kind() != RepositoryKind::Redlock
         || matches!(instance.config().locks, LockSource::None)

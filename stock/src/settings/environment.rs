@@ -10,9 +10,10 @@ use super::warm_list::has_unwanted_skus;
 use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
 use crate::store::url::mask;
 
-/// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which Kubernetes sets for
-/// a service called `redis`. The defaults apply then. [`Settings`] cannot hold SKUs, so a `STOCK_CACHE_WARM` with a SKU is
-/// ignored too. Only `stock serve` and `stock cache warm` load such a list.
+/// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which
+/// Kubernetes sets for a service called `redis`. The defaults apply then. [`Settings`] cannot hold
+/// SKUs, so a `STOCK_CACHE_WARM` with a SKU is ignored too. Only `stock serve` and `stock cache
+/// warm` load such a list.
 #[must_use]
 pub fn without_unusable_variables(command: Command) -> Command {
     let command = named(command).mut_args(|arg| {
@@ -78,8 +79,8 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
     let settings = command
         .get_arguments()
         .filter(|arg| arg.get_id() != "no_migrate")
-        // Skip the settings that `matches` does not know. A library user's command may have only the fields of
-        // `Settings`.
+        // Skip the settings that `matches` does not know. A library user's command may have only
+        // the fields of `Settings`.
         .filter(|arg| matches.try_contains_id(arg.get_id().as_str()).is_ok())
         .map(|arg| {
             let id = arg.get_id().as_str();

@@ -12,7 +12,8 @@ pub enum RepositoryKind {
     /// Writers queue for a Redlock lease.
     #[default]
     Redlock,
-    /// Redis accepts orders before the database has them. If this Redis loses data, these orders are lost.
+    /// Redis accepts orders before the database has them. If this Redis loses data, these orders
+    /// are lost.
     Resident,
 }
 

@@ -11,25 +11,29 @@ use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, WarmList, accept_sku
 
 /// All settings of `stock serve`.
 ///
-/// [`Settings`] is public and exhaustive, so a new setting is a field here. Flags, `stock config` and the table of the
-/// manual then have it. [`new`](Self::new) gives it its default for programs that use the library.
+/// [`Settings`] is public and exhaustive, so a new setting is a field here. Flags, `stock config`
+/// and the table of the manual then have it. [`new`](Self::new) gives it its default for programs
+/// that use the library.
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
 #[command(mut_args = accept_skus)]
 pub(crate) struct ServiceSettings {
-    // NOTE: keep this field before `base`. Both fields read the flag `--cache-warm`, and clap fills them in order. This
-    // field must take the values first, because they may be SKUs, which `base.cache_warm` cannot hold.
+    // NOTE: keep this field before `base`. Both fields read the flag `--cache-warm`, and clap
+    // fills them in order. This field must take the values first, because they may be SKUs,
+    // which `base.cache_warm` cannot hold.
     #[command(flatten)]
     pub(crate) warm_list: WarmList,
     #[command(flatten)]
     pub(crate) base: Settings,
     #[command(flatten)]
     tokens: Tokens,
-    /// HOST:PORT at which other instances reach this one, to forward requests to the writer. With off, it neither sends
-    /// nor takes them [default: the bound address; for 0.0.0.0 and ::, the local address that leads to the database, or else to a lock node]
+    /// HOST:PORT at which other instances reach this one, to forward requests to the writer. With
+    /// off, it neither sends nor takes them [default: the bound address; for 0.0.0.0 and ::, the
+    /// local address that leads to the database, or else to a lock node]
     #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
     pub(crate) advertise: Option<Advertise>,
-    /// How long a lease lasts unless it is renewed, 2 to 60 seconds. Instances may have different values
+    /// How long a lease lasts unless it is renewed, 2 to 60 seconds. Instances may have different
+    /// values
     #[arg(long, env = "STOCK_LOCK_TTL", default_value = "10", value_parser = seconds(2..=60))]
     pub(crate) lock_ttl: Duration,
 }
@@ -54,7 +58,8 @@ impl ServiceSettings {
         }
     }
 
-    /// All tokens that the service accepts: those of `STOCK_TOKENS`, and `STOCK_API_TOKEN` with the scope `admin`.
+    /// All tokens that the service accepts: those of `STOCK_TOKENS`, and `STOCK_API_TOKEN` with the
+    /// scope `admin`.
     pub(crate) fn accepted_tokens(&self) -> Result<Vec<Token>, SettingsError> {
         let admin = self.base.api_token.clone().map(|secret| Token {
             scope: Scope::Admin,

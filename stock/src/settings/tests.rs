@@ -152,7 +152,8 @@ fn an_invalid_setting_error_names_the_variable_the_value_and_the_allowed_values(
     assert_eq!(unknown.kind(), ErrorKind::UnknownArgument);
 }
 
-/// Secrets with each printable character, in URLs also percent-encoded. Some cannot be used, and then the error shows them.
+/// Secrets with each printable character, in URLs also percent-encoded. Some cannot be used, and
+/// then the error shows them.
 #[test]
 fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
     let command =

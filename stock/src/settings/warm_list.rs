@@ -1,8 +1,8 @@
 //! The records of `STOCK_CACHE_WARM`, by their ids or by SKU.
 //!
-//! The public field [`Settings::cache_warm`](super::Settings::cache_warm) can hold only ids. So the commands that warm
-//! the cache give its flag another parser, with [`accept_skus`]. [`WarmList`] then takes the values out of the matches,
-//! and the public field stays empty.
+//! The public field [`Settings::cache_warm`](super::Settings::cache_warm) can hold only ids. So the
+//! commands that warm the cache give its flag another parser, with [`accept_skus`]. [`WarmList`]
+//! then takes the values out of the matches, and the public field stays empty.
 
 use std::any::TypeId;
 use std::ffi::OsStr;
@@ -64,7 +64,8 @@ impl FromIterator<WarmEntry> for WarmList {
     }
 }
 
-/// Lets the flag `--cache-warm` take SKUs. The command must flatten a [`WarmList`] before its settings.
+/// Lets the flag `--cache-warm` take SKUs. The command must flatten a [`WarmList`] before its
+/// settings.
 pub(crate) fn accept_skus(arg: Arg) -> Arg {
     if arg.get_id() != FLAG {
         return arg;
@@ -80,7 +81,8 @@ pub(super) fn has_unwanted_skus(arg: &Arg, value: &OsStr) -> bool {
         && value.to_string_lossy().split(',').any(is_sku)
 }
 
-/// Adds no flag, because `Settings` declares `--cache-warm`. With this, clap can hand the values of that flag to the list.
+/// Adds no flag, because `Settings` declares `--cache-warm`. With this, clap can hand the values of
+/// that flag to the list.
 impl Args for WarmList {
     fn augment_args(command: Command) -> Command {
         command

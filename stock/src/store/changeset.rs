@@ -1,4 +1,5 @@
-//! The two round trips before a COMMIT: one locks rows and reads what requests need, the other writes their changes.
+//! The two round trips before a COMMIT: one locks rows and reads what requests need, the other
+//! writes their changes.
 
 use super::conflict::Cause;
 use super::customers::{self, CustomerSearch};
@@ -31,25 +32,28 @@ pub(crate) struct Needs<'a> {
 #[derive(Debug, Clone)]
 pub(crate) struct Locked {
     pub(crate) rows: Vec<StockRow>,
-    /// A hold can appear twice: the later entry is newer. The holds of records that are not locked may change at any time.
+    /// A hold can appear twice: the later entry is newer. The holds of records that are not locked
+    /// may change at any time.
     pub(crate) holds: Vec<HoldRow>,
     pub(crate) customer_rows: Vec<CustomerRow>,
-    /// The log entries of requests that were applied earlier, which identify retries. They are grouped by request, and
-    /// in order within each request.
+    /// The log entries of requests that were applied earlier, which identify retries. They are
+    /// grouped by request, and in order within each request.
     pub(crate) logged: Vec<Entry>,
-    /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it again.
+    /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it
+    /// again.
     pub(crate) fence: u64,
 }
 
 impl Transaction {
-    /// Locks rows, and reads what the requests need. Returns `None` if other transactions keep rows locked for longer than a
-    /// short or medium wait. The transaction can go on then.
+    /// Locks rows, and reads what the requests need. Returns `None` if other transactions keep rows
+    /// locked for longer than a short or medium wait. The transaction can go on then.
     ///
-    /// That is usually one round trip. A second one follows if the first shows an order with very many holds, or an order
-    /// whose customer the requests have not named.
+    /// That is usually one round trip. A second one follows if the first shows an order with very
+    /// many holds, or an order whose customer the requests have not named.
     ///
-    /// NOTE: the reads must be statements of their own. A statement sees the database as of its start. So a read inside
-    /// the locking statement would miss what the previous holder of a row has committed during the wait.
+    /// NOTE: the reads must be statements of their own. A statement sees the database as of its
+    /// start. So a read inside the locking statement would miss what the previous holder of a row
+    /// has committed during the wait.
     pub(crate) async fn lock_and_read(
         &mut self,
         needs: Needs<'_>,
@@ -70,14 +74,16 @@ impl Transaction {
             let mut other_holds = hold_search.of_large_orders();
             other_holds.extend((!limited.is_empty()).then(|| rows::of_customers(limited.iter())));
             // NOTE: the order of the reads matters, because other transactions commit between them.
-            // - A cart's revisions are read before its holds. Each replacement of the cart inserts the next revision
-            //   number. If another replacement commits in between, both choose the same number, and this insert fails.
-            // - A customer's rows are read before the holds of that customer's other orders. Each check of a limit
-            //   inserts the customer's next sequence number, its `turn`. For example, this transaction reads turn 4,
-            //   and then another order commits turn 5. This insert of turn 5 fails, so the two orders cannot exceed the
-            //   limit together.
-            // - The log comes after the holds. If a simultaneous retry of a payment has just moved the units, this
-            //   transaction finds the retry's log entries, and does not reject the payment.
+            // - A cart's revisions are read before its holds. Each replacement of the cart inserts
+            //   the next revision number. If another replacement commits in between, both choose
+            //   the same number, and this insert fails.
+            // - A customer's rows are read before the holds of that customer's other orders. Each
+            //   check of a limit inserts the customer's next sequence number, its `turn`. For
+            //   example, this transaction reads turn 4, and then another order commits turn 5. This
+            //   insert of turn 5 fails, so the two orders cannot exceed the limit together.
+            // - The log comes after the holds. If a simultaneous retry of a payment has just moved
+            //   the units, this transaction finds the retry's log entries, and does not reject the
+            //   payment.
             let groups = [
                 Vec::from_iter(lock.take()),
                 Vec::from_iter(customer_search.of_revisions()),

@@ -1,7 +1,9 @@
-//! Compares every record with its log and its holds, as of one moment. It locks no row, and writes nothing.
+//! Compares every record with its log and its holds, as of one moment. It locks no row, and writes
+//! nothing.
 //!
-//! Each table is read in the order of its primary key, and each row is added to the tally of its record. Reading record by
-//! record instead would cost a disk access for each entry, once the log is larger than the database's memory.
+//! Each table is read in the order of its primary key, and each row is added to the tally of its
+//! record. Reading record by record instead would cost a disk access for each entry, once the log
+//! is larger than the database's memory.
 
 mod snapshot;
 mod tally;
@@ -61,8 +63,8 @@ async fn check_in_passes(
     let schema = store.schema_version().await?;
     ensure!(schema > 0, "it has no tables of stock");
     let snapshot = match Snapshot::open(store, schema).await {
-        // Report a missing table without the usual advice to migrate, because a migration does not bring a lost table
-        // back.
+        // Report a missing table without the usual advice to migrate, because a migration does not
+        // bring a lost table back.
         Err(StoreError::MissingTable(cause)) => anyhow::bail!("a table is missing: {cause}"),
         opened => opened?,
     };

@@ -29,8 +29,8 @@ pub(crate) enum Cause {
 
 impl From<Cause> for StoreError {
     fn from(cause: Cause) -> Self {
-        // `Conflict` can only carry an sqlx error, so wrap the text in one. Use `InvalidArgument`, because only that
-        // variant displays its text unchanged.
+        // `Conflict` can only carry an sqlx error, so wrap the text in one. Use `InvalidArgument`,
+        // because only that variant displays its text unchanged.
         let source = sqlx::Error::InvalidArgument(cause.to_string());
         Self::Conflict(Some(Arc::new(source)))
     }

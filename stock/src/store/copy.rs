@@ -1,7 +1,7 @@
 //! Copies a SQLite file into an empty database on MySQL or MariaDB.
 //!
-//! Rows keep their numbers, so request ids, holds and cursors of the feed keep their meaning. A mark in the target stops
-//! every instance from starting there, until both sides were compared.
+//! Rows keep their numbers, so request ids, holds and cursors of the feed keep their meaning. A
+//! mark in the target stops every instance from starting there, until both sides were compared.
 
 mod feed;
 mod rows;

@@ -28,7 +28,8 @@ impl Store {
         };
         match self.insert(&[], &[row]).await {
             Ok(mut records) => Ok(Creation::Created(records.pop().ok_or(Cause::RowMissing)?)),
-            // Return the existing record after a conflict, because another writer may have created it first.
+            // Return the existing record after a conflict, because another writer may have created
+            // it first.
             Err(error @ StoreError::Conflict(_)) => {
                 let row = self.read(key).await?.ok_or(error)?;
                 Ok(Creation::Existing(row.record))
@@ -72,14 +73,15 @@ impl Store {
         }
     }
 
-    /// Whether the transaction that has inserted this record was committed. Waits until it has ended.
+    /// Whether the transaction that has inserted this record was committed. Waits until it has
+    /// ended.
     async fn was_committed(&self, record: &StockRecord) -> Result<bool, StoreError> {
         let mut transaction = self.begin().await?;
         let row = transaction.lock_rows(&[record.key]).await?.pop();
         if let Some(row) = row {
-            // The response to the insert's COMMIT was lost, and the row exists. That commit may be visible but not yet
-            // on disk. So rewrite the row unchanged: commits reach the disk in order, so this commit makes the earlier
-            // one durable too.
+            // The response to the insert's COMMIT was lost, and the row exists. That commit may be
+            // visible but not yet on disk. So rewrite the row unchanged: commits reach the disk in
+            // order, so this commit makes the earlier one durable too.
             transaction.write(&[RowWrite::new(&row, row)]).await?;
         }
         transaction.commit().await?;

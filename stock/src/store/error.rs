@@ -24,14 +24,15 @@ pub enum StoreError {
     /// The database accepts no writes: it is a replica, or a file without write permission.
     #[error("the database is read-only")]
     ReadOnly(#[source] Arc<Driver>),
-    /// A conflict with another transaction, or a statement took too long. Rolled back; try again. The source says
-    /// which conflict it was.
+    /// A conflict with another transaction, or a statement took too long. Rolled back; try again.
+    /// The source says which conflict it was.
     #[error("a conflict with another transaction")]
     Conflict(#[source] Option<Arc<Driver>>),
     /// Another transaction has applied a request with this id. Rolled back; search the log.
     #[error("another transaction has carried out one of the requests")]
     DuplicateRequest(#[source] Arc<Driver>),
-    /// The response to COMMIT was lost. The change may have been made. Retry the request: it is applied only once.
+    /// The response to COMMIT was lost. The change may have been made. Retry the request: it is
+    /// applied only once.
     #[error("the answer to the commit was lost, so the outcome is unknown; repeat the request")]
     Unknown(#[source] Box<StoreError>),
     /// The server is too old.
@@ -105,7 +106,8 @@ impl StoreError {
         }
     }
 
-    /// Whether a statement took longer than it was allowed to. Unlike after other conflicts, its transaction continues.
+    /// Whether a statement took longer than it was allowed to. Unlike after other conflicts, its
+    /// transaction continues.
     pub(super) fn is_statement_timeout(&self) -> bool {
         let Self::Conflict(Some(error)) = self else {
             return false;
@@ -133,8 +135,8 @@ impl StoreError {
         };
         match &**error {
             Driver::Io(error) => error.kind() != std::io::ErrorKind::TimedOut,
-            // An error that the server has sent is a disconnect too, because a server may send its reason, such as a
-            // shutdown, before it closes the connection.
+            // An error that the server has sent is a disconnect too, because a server may send its
+            // reason, such as a shutdown, before it closes the connection.
             error => error.as_database_error().is_some(),
         }
     }
@@ -211,45 +213,48 @@ fn sort(reported: &(dyn DatabaseError + 'static)) -> Sort {
     sort_sqlite(code.unwrap_or(0), reported.message())
 }
 
-/// Sorts the responses of MySQL, MariaDB, Galera and proxies by number. Some numbers have several meanings, so the text
-/// decides.
+/// Sorts the responses of MySQL, MariaDB, Galera and proxies by number. Some numbers have several
+/// meanings, so the text decides.
 fn sort_mysql(number: u16, message: &str) -> Sort {
     let says = |words: &[&str]| words.iter().any(|word| message.contains(word));
     match number {
-        // These conflicts mean: record changed since last read, lock wait timeout, locks given up, or deadlock.
+        // These conflicts mean: record changed since last read, lock wait timeout, locks given up,
+        // or deadlock.
         1020 | 1205 | 1206 | 1213 | 1689 | 3058 | 3572 => conflict,
-        // These conflicts mean: temporary error, table definition changed, statement must be prepared again, or rolled
-        // back by the cluster.
+        // These conflicts mean: temporary error, table definition changed, statement must be
+        // prepared again, or rolled back by the cluster.
         1297 | 1412 | 1615 | 3101 => conflict,
-        // Treat a missing savepoint as a conflict, because it shows that the server has rolled the transaction back.
+        // Treat a missing savepoint as a conflict, because it shows that the server has rolled the
+        // transaction back.
         1305 if says(&["SAVEPOINT"]) => conflict,
         number if STATEMENT_TIMEOUTS.contains(&number) => conflict,
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
         1792 | 1836 | 1874 => StoreError::ReadOnly,
         1062 if says(&["product_stock_logs_request"]) => StoreError::DuplicateRequest,
-        // Treat a duplicate primary key as a conflict, because two Galera nodes that both count in steps of 1 can give
-        // two rows the same id.
+        // Treat a duplicate primary key as a conflict, because two Galera nodes that both count in
+        // steps of 1 can give two rows the same id.
         1062 if message.ends_with("PRIMARY'") => conflict,
         1046 | 1049 => StoreError::MissingDatabase,
         1054 | 1146 => StoreError::MissingTable,
-        // The server has no space: disk full, error writing a file, table full, or undo log full. Error 28 is "no space
-        // left on device".
+        // The server has no space: disk full, error writing a file, table full, or undo log full.
+        // Error 28 is "no space left on device".
         3 | 20 | 1021 | 1026 | 1114 | 3019 => StoreError::Full,
         1030 if says(&["error 28"]) => StoreError::Full,
-        // The server is overloaded: out of memory or threads, too many connections, statements or transactions, or a
-        // limit of the user.
+        // The server is overloaded: out of memory or threads, too many connections, statements or
+        // transactions, or a limit of the user.
         5 | 1037 | 1038 | 1040 | 1041 | 1135 | 1203 | 1226 | 1461 | 1637 => StoreError::Unavailable,
-        // The server has ended the work: it is shutting down or offline, has killed the session or the statement, or
-        // the session was idle for too long.
+        // The server has ended the work: it is shutting down or offline, has killed the session or
+        // the statement, or the session was idle for too long.
         1053 | 1077 | 1079 | 1080 | 1184 | 1317 | 1927 | 3032 | 3168 | 3169 | 4031 => {
             StoreError::Unavailable
         }
-        // The network has failed between the client and the server, or between a proxy and the server.
+        // The network has failed between the client and the server, or between a proxy and the
+        // server.
         1042 | 1043 | 1129 | 1152 | 1156..=1161 | 2002..=2006 | 2012 | 2013 | 2055 => {
             StoreError::Unavailable
         }
-        // The cluster cannot work now: a Galera node is not ready or has failed during COMMIT, or group replication
-        // rejects the transaction.
+        // The cluster cannot work now: a Galera node is not ready or has failed during COMMIT, or
+        // group replication rejects the transaction.
         1047 if says(&["WSREP", "wsrep"]) => StoreError::Unavailable,
         1180 | 3100 => StoreError::Unavailable,
         // ProxySQL cannot reach any server.
@@ -258,18 +263,21 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
     }
 }
 
-/// Sorts the responses of SQLite by the primary result code, which is the low byte of the extended one.
+/// Sorts the responses of SQLite by the primary result code, which is the low byte of the extended
+/// one.
 fn sort_sqlite(code: u32, message: &str) -> Sort {
     match code & 0xff {
         // SQLITE_BUSY, SQLITE_LOCKED and SQLITE_PROTOCOL mean a conflict with another process.
         5 | 6 | 15 => conflict,
         // SQLITE_READONLY means that the file cannot be written.
         8 => StoreError::ReadOnly,
-        // SQLITE_NOMEM, SQLITE_IOERR and SQLITE_CANTOPEN mean that memory or the file is not available now.
+        // SQLITE_NOMEM, SQLITE_IOERR and SQLITE_CANTOPEN mean that memory or the file is not
+        // available now.
         7 | 10 | 14 => StoreError::Unavailable,
         // SQLITE_FULL means that the disk or the database is full.
         13 => StoreError::Full,
-        // SQLITE_CONSTRAINT on the log's request id means that another transaction has applied the request.
+        // SQLITE_CONSTRAINT on the log's request id means that another transaction has applied the
+        // request.
         19 if message.contains("product_stock_logs.request_id") => StoreError::DuplicateRequest,
         1 if message.starts_with("no such table") => StoreError::MissingTable,
         1 if message.starts_with("no such column") || message.contains("has no column") => {

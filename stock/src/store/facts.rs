@@ -29,11 +29,13 @@ impl Store {
         Ok(noted.is_some_and(|noted| noted >= earliest))
     }
 
-    /// Commits a change of no consequence. A primary without its replica or its majority accepts statements, and never
-    /// finishes a commit. Further trials then wait for the row, and give up, so they do not fill the server.
+    /// Commits a change of no consequence. A primary without its replica or its majority accepts
+    /// statements, and never finishes a commit. Further trials then wait for the row, and give up,
+    /// so they do not fill the server.
     #[cfg(feature = "service")]
     pub(super) async fn try_commit(&self) -> Result<(), StoreError> {
-        // Use a connection of the read pool, because all write connections may be waiting for locked rows.
+        // Use a connection of the read pool, because all write connections may be waiting for
+        // locked rows.
         let mut session = self.reads.session().await?;
         session.execute(write("trial", now_in_micros())).await?;
         session.back();

@@ -1,8 +1,9 @@
 //! The change feed: every log entry once, and those of a record in the order of their versions.
 //!
-//! A transaction takes the numbers of its entries before other sessions can see them. So an entry may appear between older
-//! ones, and the numbers of a transaction that is rolled back stay unused. The *head* is the set of numbers whose fate is
-//! known. A consumer gets the entries that are in the head and not in its cursor.
+//! A transaction takes the numbers of its entries before other sessions can see them. So an entry
+//! may appear between older ones, and the numbers of a transaction that is rolled back stay unused.
+//! The *head* is the set of numbers whose fate is known. A consumer gets the entries that are in
+//! the head and not in its cursor.
 
 mod cursor;
 mod head;
@@ -24,8 +25,8 @@ pub(super) use self::setback::Seen;
 /// Most entries of one response.
 const PAGE: usize = 1_000;
 
-/// SQLite remembers the newest number of an empty log. Its numbers have no gaps, and its commits are on disk before they
-/// are visible.
+/// SQLite remembers the newest number of an empty log. Its numbers have no gaps, and its commits
+/// are on disk before they are visible.
 const SQLITE_ENDS: Sql = Sql::same(
     "SELECT (SELECT MIN(id) FROM product_stock_logs) AS oldest,
         COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest,
@@ -59,16 +60,17 @@ pub(crate) struct Changes {
 }
 
 impl Store {
-    /// Whether the numbers of the log can have gaps. Then [`feed_head`](Self::feed_head) reads all numbers that are new
-    /// since its last call at any instance.
+    /// Whether the numbers of the log can have gaps. Then [`feed_head`](Self::feed_head) reads all
+    /// numbers that are new since its last call at any instance.
     pub(crate) fn has_log_gaps(&self) -> bool {
         matches!(self.reads, Pool::MySql(..))
     }
 
-    /// Returns the present head. `earlier` is an earlier result, or the default: it saves a commit if nothing is new.
+    /// Returns the present head. `earlier` is an earlier result, or the default: it saves a commit
+    /// if nothing is new.
     pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
-        // Use one connection for all steps, so that the call fails if the server restarts between a read and the
-        // commit.
+        // Use one connection for all steps, so that the call fails if the server restarts between a
+        // read and the commit.
         let mut session = self.reads.session().await?;
         let mut head = self.checked_head(&mut session).await?;
         if self.has_log_gaps() {
@@ -87,7 +89,8 @@ impl Store {
         }
     }
 
-    /// Returns the first entries that are in the head and not in the cursor. `None` if such an entry may have been pruned.
+    /// Returns the first entries that are in the head and not in the cursor. `None` if such an
+    /// entry may have been pruned.
     pub(crate) async fn changes(
         &self,
         after: &ChangeCursor,
@@ -108,8 +111,8 @@ impl Store {
         if let Some(last) = changes.entries.get(PAGE - 1) {
             changes.next = after.union(&head.decided.up_to(last.id));
         }
-        // Check for pruned entries after reading the page, because entries may have been pruned since the head was
-        // read.
+        // Check for pruned entries after reading the page, because entries may have been pruned
+        // since the head was read.
         let pruned = if self.has_log_gaps() {
             pruned::numbers(&mut session, &head.decided).await?
         } else {

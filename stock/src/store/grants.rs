@@ -1,7 +1,8 @@
-//! Finds the rights that the database user lacks. A user with rights on single tables has none on a new table.
+//! Finds the rights that the database user lacks. A user with rights on single tables has none on a
+//! new table.
 //!
-//! The server checks the rights for a statement when it prepares it. So nothing has to run, and rights count wherever they
-//! come from, such as a role.
+//! The server checks the rights for a statement when it prepares it. So nothing has to run, and
+//! rights count wherever they come from, such as a role.
 
 use sqlx::mysql::MySqlDatabaseError;
 
@@ -22,7 +23,8 @@ pub(crate) const FOR_ORDERS: &[Grant] = &[
 
 /// The rights for forwarding and for the change feed.
 ///
-/// The rights to create records, to rename SKUs and to prune are in neither list. An operator may withhold them on purpose.
+/// The rights to create records, to rename SKUs and to prune are in neither list. An operator may
+/// withhold them on purpose.
 pub(crate) const FOR_BACKGROUND: &[Grant] = &[
     on("stock_feed", "name", &[Select, Insert, Update]),
     on("stock_facts", "name", &[Select, Insert, Update, Delete]),
@@ -78,8 +80,8 @@ impl Grant {
 }
 
 impl Store {
-    /// Returns what the user lacks of these grants, such as `SELECT, INSERT ON stock_holds`. That takes one round trip if
-    /// nothing is missing.
+    /// Returns what the user lacks of these grants, such as `SELECT, INSERT ON stock_holds`. That
+    /// takes one round trip if nothing is missing.
     pub(crate) async fn missing_grants(&self, grants: &[Grant]) -> Result<Vec<String>, StoreError> {
         let mut missing = Vec::new();
         if matches!(self.url, DatabaseUrl::Sqlite(_)) {

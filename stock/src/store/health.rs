@@ -19,10 +19,12 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Store {
-    /// Keeps the gauges and [`commits_hang`](Self::commits_hang) up to date, until the future is dropped.
+    /// Keeps the gauges and [`commits_hang`](Self::commits_hang) up to date, until the future is
+    /// dropped.
     pub(crate) async fn report_health(&self) {
         let single_host = match &self.url {
-            // Report no host here if the URL lists several, because their monitors set the gauges of hosts.
+            // Report no host here if the URL lists several, because their monitors set the gauges
+            // of hosts.
             DatabaseUrl::MySql(url) if url.has_several_hosts() => None,
             DatabaseUrl::MySql(url) => Some(address(&url.options)),
             DatabaseUrl::Sqlite(_) => Some("sqlite".to_owned()),
@@ -47,7 +49,8 @@ impl Store {
             .is_some_and(Commits::are_hanging)
     }
 
-    /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that commits finish.
+    /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that
+    /// commits finish.
     async fn check_writes(&self) -> Result<(), StoreError> {
         let Some(commits) = self.transactions.commits() else {
             // Only read from SQLite, where a write would have to wait behind the real writes.
@@ -64,8 +67,8 @@ impl Store {
         Ok(())
     }
 
-    /// Whether a trial commit does not finish, or waits in vain behind an earlier trial. Other errors do not count,
-    /// because orders need no right on the table of the trial.
+    /// Whether a trial commit does not finish, or waits in vain behind an earlier trial. Other
+    /// errors do not count, because orders need no right on the table of the trial.
     async fn trial_hangs(&self) -> bool {
         match timeout(COMMIT_TIMEOUT, self.try_commit()).await {
             Ok(committed) => committed.is_err_and(|error| error.is_lock_timeout()),

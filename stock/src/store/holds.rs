@@ -1,4 +1,5 @@
-//! The table `stock_holds`: what each order holds of a record. The lock on the record's row guards its holds too.
+//! The table `stock_holds`: what each order holds of a record. The lock on the record's row guards
+//! its holds too.
 
 /// Makes a statement that reads holds, from what follows the columns. It calls the table `h`.
 macro_rules! select {
@@ -13,7 +14,8 @@ macro_rules! select {
     };
 }
 
-/// Like [`select`], for a [`HoldRow`](crate::domain::hold_row::HoldRow): from the tables, and from what follows them.
+/// Like [`select`], for a [`HoldRow`](crate::domain::hold_row::HoldRow): from the tables, and from
+/// what follows them.
 macro_rules! select_rows {
     ($mysql:expr, $sqlite:expr, $rest:literal) => {
         select!(
@@ -70,7 +72,8 @@ const SUM: Sql = Sql::same(
 );
 
 impl Store {
-    /// The holds of these orders of the records with these numbers, also closed ones. Locks nothing.
+    /// The holds of these orders of the records with these numbers, also closed ones. Locks
+    /// nothing.
     pub(crate) async fn find_holds(
         &self,
         wanted: &[(u64, OrderId)],

@@ -38,7 +38,8 @@ impl Store {
         Ok(self.find(statement, endpoint).await?.pop())
     }
 
-    /// Adds or renews the row of an instance, and deletes those that were not renewed for ten minutes.
+    /// Adds or renews the row of an instance, and deletes those that were not renewed for ten
+    /// minutes.
     pub(crate) async fn register_instance(
         &self,
         public_key: &str,

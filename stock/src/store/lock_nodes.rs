@@ -1,5 +1,5 @@
-//! The lock nodes that all instances on a database share. Instances with different nodes do not take turns,
-//! and only the database keeps their changes apart.
+//! The lock nodes that all instances on a database share. Instances with different nodes do not
+//! take turns, and only the database keeps their changes apart.
 
 use std::time::Duration;
 
@@ -40,7 +40,8 @@ impl LockNodes {
         nodes.sort_unstable();
         let mut hash = Sha256::new();
         for node in nodes {
-            // Hash each node's length before its text, so that different lists cannot become the same bytes.
+            // Hash each node's length before its text, so that different lists cannot become the
+            // same bytes.
             hash.update(node.len().to_be_bytes());
             hash.update(node);
         }
@@ -57,7 +58,8 @@ impl LockNodes {
 }
 
 impl Store {
-    /// The lock nodes that the instances on this database have agreed on: `mine`, if there were none.
+    /// The lock nodes that the instances on this database have agreed on: `mine`, if there were
+    /// none.
     pub async fn agree_on_lock_nodes(&self, mine: &LockNodes) -> Result<LockNodes, StoreError> {
         if let Some(agreed) = self.agreed_lock_nodes().await? {
             return Ok(agreed);

@@ -23,11 +23,13 @@ use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 
-/// How many entries one statement adds. With the longest notes they have two megabytes, which every server accepts.
+/// How many entries one statement adds. With the longest notes they have two megabytes, which every
+/// server accepts.
 const AT_ONCE: usize = 1_000;
 
-/// NOTE: on MySQL and MariaDB the rows must follow `VALUES`. An `INSERT … SELECT` skips numbers, which the change feed
-/// takes for gaps. The feed also finds running statements by the pattern `%INSERT%product_stock_logs%`.
+/// NOTE: on MySQL and MariaDB the rows must follow `VALUES`. An `INSERT … SELECT` skips numbers,
+/// which the change feed takes for gaps. The feed also finds running statements by the pattern
+/// `%INSERT%product_stock_logs%`.
 const APPEND: Sql = Sql {
     mysql: concat!("INSERT INTO product_stock_logs (", columns!(), ") VALUES ?"),
     sqlite: concat!("INSERT INTO product_stock_logs (", columns!(), ")
@@ -80,8 +82,8 @@ const DELETE: Sql = Sql {
 };
 
 impl Store {
-    /// The log entries of these requests: those of one request together and in order. Locks nothing, so a request that is
-    /// being applied may appear a moment later.
+    /// The log entries of these requests: those of one request together and in order. Locks
+    /// nothing, so a request that is being applied may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(self.find(of_requests(ids), entry).await?))
     }
@@ -98,8 +100,8 @@ impl Store {
 }
 
 impl Transaction {
-    /// The log entries of these requests: those of one request together and in order. If the rows are locked before, no other
-    /// transaction can apply one of them.
+    /// The log entries of these requests: those of one request together and in order. If the rows
+    /// are locked before, no other transaction can apply one of them.
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(self.find(of_requests(ids), entry).await?))
     }

@@ -1,7 +1,7 @@
 //! Moves variants to other products, with their records in all warehouses.
 //!
-//! Caches know a change by its version, and each version has a log entry. So the log has the move as a removal of no
-//! units, which every release can read.
+//! Caches know a change by its version, and each version has a log entry. So the log has the move
+//! as a removal of no units, which every release can read.
 
 mod limits;
 
@@ -26,8 +26,8 @@ const SET_PRODUCTS: Sql = Sql {
 };
 
 impl Store {
-    /// Gives each of these records the product that `products` has for its variant, all or nothing. Can be retried.
-    /// A resident record is rejected, because Redis would keep its old product.
+    /// Gives each of these records the product that `products` has for its variant, all or nothing.
+    /// Can be retried. A resident record is rejected, because Redis would keep its old product.
     pub(crate) async fn regroup(
         &self,
         keys: &[StockKey],
@@ -44,9 +44,9 @@ impl Store {
         }
         if let Err(error) = transaction.regroup(&rows, products, reason).await {
             transaction.rollback().await;
-            // Moving records to another product can insert rows for the purchase limits of customers. A duplicate key
-            // means that a simultaneous order has inserted such a row first. Report a conflict, so that the caller
-            // retries.
+            // Moving records to another product can insert rows for the purchase limits of
+            // customers. A duplicate key means that a simultaneous order has inserted such a row
+            // first. Report a conflict, so that the caller retries.
             if error.is_unique_violation() {
                 return Err(Cause::RowChanged.into());
             }

@@ -21,8 +21,8 @@ const OLDEST_LOGS: Sql = Sql {
 };
 
 impl Store {
-    /// Removes all log entries from before this time, and all holds that were closed before it. The requests of these
-    /// entries are forgotten: if one is retried, it is applied again.
+    /// Removes all log entries from before this time, and all holds that were closed before it. The
+    /// requests of these entries are forgotten: if one is retried, it is applied again.
     ///
     /// Returns how many log entries and how many holds there were.
     pub async fn prune(&self, before: SystemTime) -> Result<(u64, u64), StoreError> {
@@ -36,15 +36,18 @@ impl Store {
         }
     }
 
-    /// Removes about a page of the oldest log entries, up to the first one that is not from before this time. Returns how
-    /// many. The entries of a request are removed together: the rest of them would look like another request.
+    /// Removes about a page of the oldest log entries, up to the first one that is not from before
+    /// this time. Returns how many. The entries of a request are removed together: the rest of them
+    /// would look like another request.
     ///
-    /// These are always the oldest entries of all. So the rest of a record's log has no gap, also if the clock was changed.
+    /// These are always the oldest entries of all. So the rest of a record's log has no gap, also
+    /// if the clock was changed.
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let head = self.feed_head(&Head::default()).await?.decided;
         let mut session = self.transactions.session().await?.begin().await?;
-        // The change feed must know which log ids were pruned. On MySQL, a missing id may also just be unused, so
-        // record the pruned ids in `Account`. SQLite uses every id, so all ids below its oldest entry were pruned.
+        // The change feed must know which log ids were pruned. On MySQL, a missing id may also just
+        // be unused, so record the pruned ids in `Account`. SQLite uses every id, so all ids below
+        // its oldest entry were pruned.
         let account = if self.has_log_gaps() {
             Some(Account::lock(&mut session, &head).await?)
         } else {
@@ -80,8 +83,9 @@ struct OldEntry {
     created_at: Option<SystemTime>,
 }
 
-/// A page of the oldest entries, and as many more as complete their requests. A transaction writes many requests, with the
-/// entries of one between those of others. The page ends at the head of the change feed.
+/// A page of the oldest entries, and as many more as complete their requests. A transaction writes
+/// many requests, with the entries of one between those of others. The page ends at the head of the
+/// change feed.
 async fn oldest_requests(
     session: &mut Session,
     before: SystemTime,
@@ -119,7 +123,8 @@ async fn oldest_requests(
     }
 }
 
-/// How many of these entries are a page of whole requests: the fewest that fill one, otherwise as many as possible.
+/// How many of these entries are a page of whole requests: the fewest that fill one, otherwise as
+/// many as possible.
 fn whole_requests(entries: &[OldEntry], page: u64) -> usize {
     let mut last = 0;
     let mut whole = 0;

@@ -53,7 +53,8 @@ const LOCK_FREE: ByKeys = by_keys!("FOR UPDATE SKIP LOCKED");
 const LOCK_SOON: ByKeys = by_keys!(select_within!(short), "FOR UPDATE");
 const LOCK_BUSY: ByKeys = by_keys!(select_within!(medium), "FOR UPDATE");
 
-/// How long a transaction waits for rows that other transactions have locked. `timing.rs` has the times.
+/// How long a transaction waits for rows that other transactions have locked. `timing.rs` has the
+/// times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LockWait {
     /// As long as the database allows, which is some seconds.
@@ -93,7 +94,8 @@ impl Store {
         self.find(READ.of(keys), stock_row).await
     }
 
-    /// The rows of those records that exist, in the order of `keys`. Callers that wait together share the query.
+    /// The rows of those records that exist, in the order of `keys`. Callers that wait together
+    /// share the query.
     pub(crate) async fn read_together(
         &self,
         keys: &[StockKey],
@@ -121,8 +123,8 @@ impl Store {
         Ok(self.shared.records.run(&[key], read).await?.contains(&key))
     }
 
-    /// Returns warehouses in which a variant has a record. Callers that wait together share one page of records, so the
-    /// list can be incomplete.
+    /// Returns warehouses in which a variant has a record. Callers that wait together share one
+    /// page of records, so the list can be incomplete.
     pub(crate) async fn warehouses_of(&self, variant_id: Id) -> Result<Vec<Id>, StoreError> {
         let read = |variant_ids: Vec<Id>| async move {
             let variant_ids = distinct(variant_ids.into_iter());
@@ -140,8 +142,8 @@ impl Store {
 }
 
 impl Transaction {
-    /// Locks the rows of those records that exist, until the transaction ends. Waits for other writers;
-    /// [`StoreError::Conflict`] if one of them takes too long.
+    /// Locks the rows of those records that exist, until the transaction ends. Waits for other
+    /// writers; [`StoreError::Conflict`] if one of them takes too long.
     pub async fn lock_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
         self.lock_rows_with(keys, LockWait::Long).await
     }
@@ -155,8 +157,9 @@ impl Transaction {
         self.find(lock(keys, wait), stock_row).await
     }
 
-    /// Like [`lock_rows_with`](Self::lock_rows_with), but returns `None` if rows are still locked after a short or medium
-    /// wait. The transaction continues, and may have locked some of the rows.
+    /// Like [`lock_rows_with`](Self::lock_rows_with), but returns `None` if rows are still locked
+    /// after a short or medium wait. The transaction continues, and may have locked some of the
+    /// rows.
     pub(crate) async fn lock_rows_within(
         &mut self,
         keys: &[StockKey],
@@ -168,7 +171,8 @@ impl Transaction {
         }
     }
 
-    /// The rows of those records that exist, as they were last committed. Locks nothing and does not wait.
+    /// The rows of those records that exist, as they were last committed. Locks nothing and does
+    /// not wait.
     pub async fn read_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
         self.find(READ.of(keys), stock_row).await
     }

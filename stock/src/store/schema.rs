@@ -27,7 +27,8 @@ struct Begun {
 }
 
 impl Store {
-    /// How many of this version's migrations are done. 0 if the database has no tables of this program.
+    /// How many of this version's migrations are done. 0 if the database has no tables of this
+    /// program.
     #[cfg(feature = "service")]
     pub(crate) async fn schema_version(&self) -> Result<u64, StoreError> {
         match self.check_migrations().await {
@@ -38,11 +39,12 @@ impl Store {
         }
     }
 
-    /// Creates or updates the tables, and finishes a migration that was cut off. Several processes may do so at once: the
-    /// others wait for the first one.
+    /// Creates or updates the tables, and finishes a migration that was cut off. Several processes
+    /// may do so at once: the others wait for the first one.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let first = match self.check_migrations().await {
-            // Do nothing if a newer version has migrated the tables. That version may still be migrating.
+            // Do nothing if a newer version has migrated the tables. That version may still be
+            // migrating.
             Ok(true) => return Ok(()),
             Err(error @ (StoreError::NewerSchema { .. } | StoreError::Migration(_))) => {
                 return Err(error);
@@ -60,9 +62,11 @@ impl Store {
         }
     }
 
-    /// Whether an instance of this version can work here: the tables are right, and the server accepts writes.
+    /// Whether an instance of this version can work here: the tables are right, and the server
+    /// accepts writes.
     ///
-    /// Migrations of newer versions are no reason to fail, unless their names begin with `breaking`. True if there are any.
+    /// Migrations of newer versions are no reason to fail, unless their names begin with
+    /// `breaking`. True if there are any.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations().await?;
         self.try_to_write().await?;
@@ -73,7 +77,8 @@ impl Store {
     pub(crate) async fn try_to_write(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
-            // Use a connection of the read pool, because all write connections may be waiting for locked rows.
+            // Use a connection of the read pool, because all write connections may be waiting for
+            // locked rows.
             let mut session = self.reads.session().await?;
             session.execute(Statement::new(&TRY_TO_WRITE, [])).await?;
             session.back();

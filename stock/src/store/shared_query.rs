@@ -16,8 +16,8 @@ const MAX_WAIT: Duration = Duration::from_millis(100);
 
 /// Collects the keys of callers while a query is in flight. The next query reads all of them.
 ///
-/// A lone caller does not wait. Each caller gets the result of a query that began after its call, so the result is as
-/// fresh as that of a query of its own.
+/// A lone caller does not wait. Each caller gets the result of a query that began after its call,
+/// so the result is as fresh as that of a query of its own.
 #[derive(Debug)]
 pub(super) struct SharedQuery<K, V> {
     /// The batch that callers join. `None` once its query has begun.
@@ -41,9 +41,11 @@ impl<K, V> Default for SharedQuery<K, V> {
 }
 
 impl<K: Clone, V> SharedQuery<K, V> {
-    /// Returns what `query` finds for these keys and for the keys of other callers, which may be duplicates.
+    /// Returns what `query` finds for these keys and for the keys of other callers, which may be
+    /// duplicates.
     ///
-    /// One of the callers runs the query. If that caller is cancelled, another one starts the query again.
+    /// One of the callers runs the query. If that caller is cancelled, another one starts the query
+    /// again.
     pub(super) async fn run<F>(
         &self,
         keys: &[K],
@@ -55,9 +57,10 @@ impl<K: Clone, V> SharedQuery<K, V> {
         self.run_after(MAX_WAIT, keys, query).await
     }
 
-    /// Like [`run`](Self::run), but always waits for the query in flight. This is for a write, which can wait seconds for
-    /// a lock. Each further write would wait too, and take another connection. The price: if the connection
-    /// of the query in flight has died in silence, all callers wait for its timeout.
+    /// Like [`run`](Self::run), but always waits for the query in flight. This is for a write,
+    /// which can wait seconds for a lock. Each further write would wait too, and take another
+    /// connection. The price: if the connection of the query in flight has died in silence, all
+    /// callers wait for its timeout.
     pub(super) async fn run_exclusively<F>(
         &self,
         keys: &[K],
@@ -87,8 +90,9 @@ impl<K: Clone, V> SharedQuery<K, V> {
             query(keys).await.map(Arc::new)
         };
         match batch.found.get_or_init(shared).await {
-            // The query that served several callers at once has failed on a damaged row. Query again with only this
-            // caller's keys, because that row may be one that only another caller asked for.
+            // The query that served several callers at once has failed on a damaged row. Query
+            // again with only this caller's keys, because that row may be one that only another
+            // caller asked for.
             Err(StoreError::Damaged { .. }) => Box::pin(query(keys.to_vec())).await.map(Arc::new),
             found => found.clone(),
         }

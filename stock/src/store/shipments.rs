@@ -22,8 +22,8 @@ const LAST_COUNTS_OR_SHIPMENTS: Sql = Sql {
 };
 
 impl Store {
-    /// Whether each of these records was last reset or had a shipment, by their numbers. A creation counts as a reset.
-    /// Leaves out those whose log has neither.
+    /// Whether each of these records was last reset or had a shipment, by their numbers. A creation
+    /// counts as a reset. Leaves out those whose log has neither.
     pub(crate) async fn last_counts_or_shipments(
         &self,
         ids: &[u64],

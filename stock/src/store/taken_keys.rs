@@ -1,9 +1,10 @@
 //! Finds the unique keys of a changeset that other transactions have inserted, committed or not.
 //!
-//! An insert waits for a transaction that has inserted the same key, and has no form that skips such a key. So the
-//! search is a read of its own, which sees uncommitted rows and locks nothing.
+//! An insert waits for a transaction that has inserted the same key, and has no form that skips
+//! such a key. So the search is a read of its own, which sees uncommitted rows and locks nothing.
 //!
-//! The other unique keys of a changeset contain a record, so the lock on the record's row guards them.
+//! The other unique keys of a changeset contain a record, so the lock on the record's row guards
+//! them.
 
 use std::collections::HashSet;
 
@@ -69,8 +70,9 @@ impl Store {
             };
             names.insert(row.string("name")?);
         }
-        // If another transaction has inserted a key for a customer first, also report that customer's orders in this
-        // changeset. A request may name only the order and not its customer, and `concern` must still match it.
+        // If another transaction has inserted a key for a customer first, also report that
+        // customer's orders in this changeset. A request may name only the order and not its
+        // customer, and `concern` must still match it.
         for row in &changeset.customer_rows {
             if taken.customers.contains(row.customer.as_str()) {
                 taken.orders.insert(row.order_id.as_str().to_owned());

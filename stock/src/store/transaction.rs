@@ -16,28 +16,32 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// Makes everything durable. After [`StoreError::Unknown`] everything may have been written, after other errors nothing.
+    /// Makes everything durable. After [`StoreError::Unknown`] everything may have been written,
+    /// after other errors nothing.
     pub async fn commit(self) -> Result<(), StoreError> {
         self.commit_after(&[]).await
     }
 
-    /// Like [`commit`](Self::commit), after checks that share its round trip. A check fails by a duplicate key.
+    /// Like [`commit`](Self::commit), after checks that share its round trip. A check fails by a
+    /// duplicate key.
     pub(super) async fn commit_after(self, checks: &[Statement<'_>]) -> Result<(), StoreError> {
         let committed = self.session.commit_after(checks).await;
         committed.map_err(|error| match error {
             StoreError::Conflict(_) | StoreError::ReadOnly(_) | StoreError::Full(_) => error,
             error if error.is_unique_violation() => Cause::RowChanged.into(),
-            // The database user lacks a privilege. COMMIT needs none, so one of `checks` was denied, and the server has
-            // skipped the COMMIT after it. So report a definite failure, not an unknown outcome.
+            // The database user lacks a privilege. COMMIT needs none, so one of `checks` was
+            // denied, and the server has skipped the COMMIT after it. So report a definite failure,
+            // not an unknown outcome.
             error if error.is_denied() => error,
             error => StoreError::Unknown(Box::new(error)),
         })
     }
 
-    /// Undoes everything. Waits until that is done, so that no lock outlives the call. A database that does not respond is not
-    /// awaited: it undoes everything by itself later.
+    /// Undoes everything. Waits until that is done, so that no lock outlives the call. A database
+    /// that does not respond is not awaited: it undoes everything by itself later.
     pub async fn rollback(self) {
-        // Only log a failure, because the connection is then closed, which also rolls the transaction back.
+        // Only log a failure, because the connection is then closed, which also rolls the
+        // transaction back.
         if let Err(error) = self.session.rollback().await {
             tracing::debug!(error = %chain(&error), "rollback");
         }

@@ -1,11 +1,14 @@
-//! The two rows of `stock_facts` that forwarding needs: the number of the shop, and the forwarding fence.
+//! The two rows of `stock_facts` that forwarding needs: the number of the shop, and the forwarding
+//! fence.
 //!
-//! A forwarded request names the value of the fence that its sender knows. It commits only while the fence has that
-//! value. So a sender that raises the fence stops all its earlier requests, wherever they still wait.
+//! A forwarded request names the value of the fence that its sender knows. It commits only while
+//! the fence has that value. So a sender that raises the fence stops all its earlier requests,
+//! wherever they still wait.
 //!
-//! The writer checks the fence with a write, because only writes conflict between Galera nodes. The check shares the round
-//! trip of the COMMIT, so a writer that hangs inside its transaction has no lock on the fence. Only a failed check keeps
-//! the row locked, until the writer closes the connection or the server ends its session.
+//! The writer checks the fence with a write, because only writes conflict between Galera nodes. The
+//! check shares the round trip of the COMMIT, so a writer that hangs inside its transaction has no
+//! lock on the fence. Only a failed check keeps the row locked, until the writer closes the
+//! connection or the server ends its session.
 
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
@@ -26,7 +29,8 @@ const INSERT_IF_MISSING: Sql = Sql {
 
 const DELETE: Sql = Sql::same("DELETE FROM stock_facts WHERE name = ? AND number = ?");
 
-/// Always changes the row. So its commit is durable, even if another sender has just raised the fence.
+/// Always changes the row. So its commit is durable, even if another sender has just raised the
+/// fence.
 const RAISE: Sql = Sql {
     mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
         ON DUPLICATE KEY UPDATE number = GREATEST(number + 1, ?)",
@@ -56,8 +60,9 @@ impl Store {
         self.execute(delete).await.map(drop)
     }
 
-    /// Raises the forwarding fence above a value. Afterwards a request that names this value has either
-    /// committed, or never will. Only one statement is in flight, so reads keep their connections while the tables are locked.
+    /// Raises the forwarding fence above a value. Afterwards a request that names this value has
+    /// either committed, or never will. Only one statement is in flight, so reads keep their
+    /// connections while the tables are locked.
     pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {
         let raise = |values: Vec<u64>| async move {
             let least = values.into_iter().max().unwrap_or_default() + 1;
@@ -65,7 +70,8 @@ impl Store {
             if matches!(self.url, DatabaseUrl::Sqlite(_)) {
                 return self.execute(raise).await.map(drop);
             }
-            // Run the statement with autocommit, so that an instance that freezes cannot keep the row locked.
+            // Run the statement with autocommit, so that an instance that freezes cannot keep the
+            // row locked.
             let mut session = self.reads.session().await?;
             session.execute(raise).await?;
             session.back();
@@ -83,11 +89,12 @@ impl Store {
 impl Transaction {
     /// Commits if the forwarding fence has this value. Otherwise it fails with a conflict.
     ///
-    /// The check deletes the row with this value, and inserts it again. If the row has another value, the insert fails,
-    /// and the server skips the COMMIT behind it. The check is a write because only writes conflict between Galera nodes.
-    /// It shares the round trip of the COMMIT, so a writer that freezes before or after it has no lock on the row. Only a
-    /// failed check keeps the row locked, until the writer closes the connection. If the writer freezes just then, no
-    /// sender can raise the fence until the server ends the session after `wait_timeout`.
+    /// The check deletes the row with this value, and inserts it again. If the row has another
+    /// value, the insert fails, and the server skips the COMMIT behind it. The check is a write
+    /// because only writes conflict between Galera nodes. It shares the round trip of the COMMIT,
+    /// so a writer that freezes before or after it has no lock on the row. Only a failed check
+    /// keeps the row locked, until the writer closes the connection. If the writer freezes just
+    /// then, no sender can raise the fence until the server ends the session after `wait_timeout`.
     pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
         let check = [&DELETE, &INSERT].map(|sql| Statement::new(sql, [FENCE.into(), value.into()]));
         self.commit_after(&check).await

@@ -9,10 +9,12 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::support::files::Shop;
 
-/// The records of the file, which has two rows for each. So the rows of a record are in different batches.
+/// The records of the file, which has two rows for each. So the rows of a record are in different
+/// batches.
 const RECORDS: u64 = 1_100;
 
-/// Books a delivery while its first article sells. Imports are killed at random moments, and then two run at once.
+/// Books a delivery while its first article sells. Imports are killed at random moments, and then
+/// two run at once.
 pub(crate) async fn killed_and_repeated_during_a_sale(shop: &Shop) {
     shop.apply("sku,variant_id,stock\nSKU-0,1,1000000\n")
         .await

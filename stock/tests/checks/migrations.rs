@@ -111,7 +111,8 @@ impl Held {
     }
 }
 
-/// Cuts off every migration at this moment, by each signal. Each start finishes one migration, and is cut off in the next.
+/// Cuts off every migration at this moment, by each signal. Each start finishes one migration, and
+/// is cut off in the next.
 pub(crate) async fn cut_off_each(moment: &str, empty: impl AsyncFn() -> Empty) {
     let undisturbed = empty().await;
     migrated(&undisturbed.url()).await.close().await;

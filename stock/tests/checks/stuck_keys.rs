@@ -1,5 +1,5 @@
-//! An instance freezes before its COMMIT, with a turn, a revision and a request id uncommitted. Only requests with the
-//! same customer, order or id wait for it.
+//! An instance freezes before its COMMIT, with a turn, a revision and a request id uncommitted.
+//! Only requests with the same customer, order or id wait for it.
 
 use std::sync::Arc;
 

@@ -22,8 +22,8 @@ const TOKEN: &str = "for-a-machine-of-ones-own";
 /// The token that Prometheus sends.
 const MONITOR_TOKEN: &str = include_str!("../../../config/token");
 
-/// The containers, network, volumes and image of a test. A shell removes them when this value is dropped or the process
-/// ends, even if it is killed.
+/// The containers, network, volumes and image of a test. A shell removes them when this value is
+/// dropped or the process ends, even if it is killed.
 struct Project {
     name: String,
     context: TempDir,
@@ -95,8 +95,8 @@ impl Project {
         self.compose(&args).await;
     }
 
-    /// The project's Dockerfile, changed so that the program uses the libraries of this machine. They may be newer than
-    /// those of the image.
+    /// The project's Dockerfile, changed so that the program uses the libraries of this machine.
+    /// They may be newer than those of the image.
     async fn dockerfile(&self) -> String {
         let folder = self.context.path().join("host");
         std::fs::create_dir(&folder).unwrap();
@@ -123,8 +123,8 @@ impl Project {
         )
     }
 
-    /// Runs the documented demo on the servers of this project, and returns its output. The default ports of the compose
-    /// file are replaced in a copy of `.env.sample`.
+    /// Runs the documented demo on the servers of this project, and returns its output. The default
+    /// ports of the compose file are replaced in a copy of `.env.sample`.
     async fn demo(&self) -> String {
         let mut published = HashMap::new();
         for service in [
@@ -176,7 +176,8 @@ impl Project {
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     }
 
-    /// Returns the id of a service's container. Asks docker, because Compose 1 needs a second to start.
+    /// Returns the id of a service's container. Asks docker, because Compose 1 needs a second to
+    /// start.
     async fn container(&self, service: &str) -> String {
         let label = |name, value| format!("--filter=label=com.docker.compose.{name}={value}");
         self.docker(&[
@@ -234,7 +235,8 @@ fn documented_command(start: &str) -> String {
     command.split('#').next().unwrap().to_owned()
 }
 
-/// The default port of a service on the host, and its port in the container: `${MYSQL_PORT:-3307}:3306`.
+/// The default port of a service on the host, and its port in the container:
+/// `${MYSQL_PORT:-3307}:3306`.
 fn ports(service: &str) -> (&'static str, &'static str) {
     let variable = format!("${{{}_PORT:-", service.to_uppercase().replace('-', "_"));
     let (_, rest) = include_str!("../../../docker-compose.yml")

@@ -17,7 +17,8 @@ use crate::support::expiry::{expired, hold, over};
 use crate::support::program::Service;
 use crate::support::records::{explained, make, quantity};
 
-/// A named lock in the database decides which instance has the turn. It is free when the instance ends.
+/// A named lock in the database decides which instance has the turn. It is free when the instance
+/// ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_one_instance_at_a_time_runs_the_hold_expiry() {
     let backend = Backend::mariadb().await;
@@ -35,8 +36,8 @@ async fn only_one_instance_at_a_time_runs_the_hold_expiry() {
     }
 }
 
-/// Two services share a database. While the test has the turn, neither of them unlocks a hold. Afterwards each hold is
-/// unlocked once, by one of them.
+/// Two services share a database. While the test has the turn, neither of them unlocks a hold.
+/// Afterwards each hold is unlocked once, by one of them.
 async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 100).await;
@@ -74,7 +75,8 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
         let figure = "stock_swept_holds_total{outcome=\"expired\"}";
         services[0].figure(figure).await + services[1].figure(figure).await
     };
-    // Services count a hold when they get the answer to COMMIT. Other sessions may see the change earlier.
+    // Services count a hold when they get the answer to COMMIT. Other sessions may see the change
+    // earlier.
     eventually(async || ended().await >= 20.0).await;
     assert_eq!(
         (
@@ -124,8 +126,8 @@ async fn expired_holds_are_unlocked_while_all_lock_nodes_are_down() {
     }
 }
 
-/// Two instances unlock holds all the time, and every order pays just when its hold expires. Each order must either pay
-/// or lose its units, and never both.
+/// Two instances unlock holds all the time, and every order pays just when its hold expires. Each
+/// order must either pay or lose its units, and never both.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_that_races_with_the_expiry_is_either_applied_or_rejected() {
     let backend = Backend::mariadb().await;
@@ -143,11 +145,13 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
         })
         .collect();
     let (mut orders, mut paid) = (0, 0);
-    // On a busy machine all payments of a round may be early, or all late. The next round spreads them wider.
+    // On a busy machine all payments of a round may be early, or all late. The next round spreads
+    // them wider.
     for (first, step) in [(900, 50), (0, 200), (0, 600)] {
         let mut payments = tokio::task::JoinSet::new();
         for number in 0..40 {
-            // Orders are placed one by one, so that they do not time out in the queue for a connection.
+            // Orders are placed one by one, so that they do not time out in the queue for a
+            // connection.
             let order = hold(repository.as_ref(), key).await;
             payments.spawn(pay_after(
                 repository.clone(),

@@ -95,7 +95,8 @@ async fn listing_records_or_holds_reads_only_about_one_page_of_rows() {
     let holds = "INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state)
         SELECT seq, 1, 0, 0, seq = 1, 0, IF(seq = 1, 'open', 'closed') FROM seq_1_to_3000";
     backend.by_hand(holds).await;
-    // The feed reads the log entries of the new records in the background, and those rows would count too.
+    // The feed reads the log entries of the new records in the background, and those rows would
+    // count too.
     let caught_up = "SELECT 1 FROM stock_feed
         WHERE name = 'head' AND SUBSTRING_INDEX(numbers, ',', 1) = (SELECT MAX(id) FROM product_stock_logs)";
     eventually(async || !backend.by_hand(caught_up).await.is_empty()).await;

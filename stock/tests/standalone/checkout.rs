@@ -108,7 +108,8 @@ async fn the_checkout_example_locks_nothing_for_a_pending_notice_after_payment()
     assert_eq!(day.units(0, "locked").await, Units::new());
 }
 
-/// Loses some requests, and the responses to some others. Some get a 500, before or after they are applied.
+/// Loses some requests, and the responses to some others. Some get a 500, before or after they are
+/// applied.
 fn lossy_agent(seed: u64) -> ureq::Agent {
     let random = Mutex::new(StdRng::seed_from_u64(seed));
     let network = move |request: ureq::http::Request<ureq::SendBody<'_>>,
@@ -241,7 +242,8 @@ impl Day {
         self.expire(&due).await;
     }
 
-    /// Ends the time of the matching holds. Each call has a time of its own, because that is a part of a request id.
+    /// Ends the time of the matching holds. Each call has a time of its own, because that is a part
+    /// of a request id.
     async fn expire(&mut self, condition: &str) {
         self.expiries += 1;
         let (minutes, seconds) = (self.expiries / 60, self.expiries % 60);

@@ -27,7 +27,8 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Backend {
     /// The store for row locks.
     pub(crate) store: Arc<Store>,
-    /// The store for writers with leases. With SQLite it is the same, because a process has only one writer.
+    /// The store for writers with leases. With SQLite it is the same, because a process has only
+    /// one writer.
     pub(crate) leased: Arc<Store>,
     pub(crate) url: String,
     place: Place,

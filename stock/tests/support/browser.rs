@@ -51,7 +51,8 @@ impl Browser {
             "--headless=new".to_owned(),
             // As root and in containers, the sandbox does not work.
             "--no-sandbox".to_owned(),
-            // The browser ends when this pipe to its driver closes. With a port, it would outlive a failed test.
+            // The browser ends when this pipe to its driver closes. With a port, it would outlive
+            // a failed test.
             "--remote-debugging-pipe".to_owned(),
             "--disable-dev-shm-usage".to_owned(),
             "--disable-gpu".to_owned(),

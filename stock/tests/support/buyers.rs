@@ -1,4 +1,5 @@
-//! Buyers who send requests to `stock serve` until they are stopped, and the tally of the responses.
+//! Buyers who send requests to `stock serve` until they are stopped, and the tally of the
+//! responses.
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
@@ -20,10 +21,11 @@ const ATTEMPTS: usize = 20;
 /// When a buyer sends requests, and what the buyer does after a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Buyer {
-    /// Sends a request every 20 ms, and does not wait for responses. Never retries, so failures are in the tally.
+    /// Sends a request every 20 ms, and does not wait for responses. Never retries, so failures are
+    /// in the tally.
     Steady,
-    /// Pauses before each request, which leaves the processors to the servers. Retries after 503 for the time of an
-    /// election. Each request must succeed in the end.
+    /// Pauses before each request, which leaves the processors to the servers. Retries after 503
+    /// for the time of an election. Each request must succeed in the end.
     Patient,
     /// Sends one request after another. Accepts 503, and retries only while the outcome is unknown.
     Hasty,

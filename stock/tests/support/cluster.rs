@@ -115,7 +115,8 @@ impl Cluster {
         url(&self.servers)
     }
 
-    /// Does what an operator must do after this server has failed. Returns the next writer, as soon as it commits.
+    /// Does what an operator must do after this server has failed. Returns the next writer, as soon
+    /// as it commits.
     pub(crate) async fn fail_over(&self, failed: usize) -> usize {
         if self.kind == Kind::Pair {
             let replica = &self.servers[1];
@@ -134,7 +135,8 @@ impl Cluster {
         panic!("no server takes writes");
     }
 
-    /// Lets a server that runs again take part. The former primary of a pair is made writable, which is a mistake.
+    /// Lets a server that runs again take part. The former primary of a pair is made writable,
+    /// which is a mistake.
     pub(crate) async fn take_back(&self, returned: usize) {
         let server = &self.servers[returned];
         match self.kind {

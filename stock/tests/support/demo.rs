@@ -73,7 +73,8 @@ pub(crate) fn assert_says(output: &Output, parts: &[&str]) {
     }
 }
 
-/// Only the unprotected sale may oversell, all articles have the same stock, and their figures add up.
+/// Only the unprotected sale may oversell, all articles have the same stock, and their figures add
+/// up.
 pub(crate) fn assert_only_the_first_oversold(output: &Output) {
     let all = everything(output);
     assert_eq!(output.status.code(), Some(0), "{all}");

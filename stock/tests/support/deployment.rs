@@ -54,7 +54,8 @@ pub(crate) struct Balancer {
 impl Balancer {
     pub(crate) fn start(instances: &[Instance]) -> Self {
         let (folder, port) = (TempDir::new().unwrap(), Port::draw().unwrap());
-        // Without `timeout check`, an answer would have to come within the interval. /readyz may take a second.
+        // Without `timeout check`, an answer would have to come within the interval. /readyz may
+        // take a second.
         let mut settings = format!(
             "defaults\n mode http\n timeout connect 2s\n timeout client 60s\n timeout server 60s\n retries 0\n\
              frontend shop\n bind {address}\n stats enable\n stats uri /haproxy\n \

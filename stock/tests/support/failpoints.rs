@@ -42,6 +42,7 @@ pub(crate) fn once_at(moment: &str, act: impl Fn() + Send + Sync + 'static) -> A
 
 /// Pauses or kills this process when it first reaches a point. Returns whether that has happened.
 pub(crate) fn signal_once_at(moment: &str, signal: Signal) -> Arc<AtomicBool> {
-    // Signals this thread. A signal for the process could reach another thread, while this one goes on for a moment.
+    // Signals this thread. A signal for the process could reach another thread, while this one goes
+    // on for a moment.
     once_at(moment, move || raise(signal).unwrap())
 }

@@ -2,8 +2,8 @@
 
 use crate::support::own_process::assert_own;
 
-/// A metric by its name and labels, as Prometheus shows it. Zero if it was never reported. The test must call
-/// `stock::metrics::install` first.
+/// A metric by its name and labels, as Prometheus shows it. Zero if it was never reported. The test
+/// must call `stock::metrics::install` first.
 pub(crate) fn figure(name: &str) -> u64 {
     assert_own();
     let text = stock::metrics::rendered();

@@ -17,7 +17,8 @@ use crate::support::backends::Backend;
 use crate::support::changes::{add, after, changes};
 use crate::support::service::{Answer, Running};
 
-/// Far less than a minute, after which even a feed that knows nothing of transactions closes its gaps.
+/// Far less than a minute, after which even a feed that knows nothing of transactions closes its
+/// gaps.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
 
 pub(crate) struct Followed {

@@ -1,6 +1,7 @@
 //! The HTTP client of the tests.
 
-/// Creates a client for plain HTTP to this machine. The client trusts no certificates, because loading them is slow.
+/// Creates a client for plain HTTP to this machine. The client trusts no certificates, because
+/// loading them is slow.
 pub(crate) fn http_client() -> reqwest::Client {
     // reqwest needs a TLS provider, even for plain HTTP.
     #[allow(

@@ -52,8 +52,8 @@ impl Load {
         assert_ne!(is_well(), Some(false), "requests still fail");
     }
 
-    /// Ends the load. Checks that the records have every confirmed change, and no others than those of failed requests.
-    /// Returns why requests have failed.
+    /// Ends the load. Checks that the records have every confirmed change, and no others than those
+    /// of failed requests. Returns why requests have failed.
     pub(crate) async fn end(self) -> Vec<String> {
         let tally = self.buyers.end().await;
         let mut unconfirmed = 0;

@@ -120,7 +120,8 @@ pub(crate) struct Answer {
 }
 
 impl Client {
-    /// Waits until this many requests are in flight beside this one. Other requests would take one of the permits.
+    /// Waits until this many requests are in flight beside this one. Other requests would take one
+    /// of the permits.
     pub(crate) async fn until_under_way(&self, requests: usize) {
         assert_own();
         let line = format!("stock_http_requests_in_flight {}", requests + 1);
@@ -180,8 +181,8 @@ impl Client {
         Answer::of(self.ask(Method::GET, path).send().await.unwrap()).await
     }
 
-    /// Polls `/readyz`, and returns the first answer that contains the text. On a busy machine, any single check of the
-    /// database or the lock nodes can time out.
+    /// Polls `/readyz`, and returns the first answer that contains the text. On a busy machine, any
+    /// single check of the database or the lock nodes can time out.
     pub(crate) async fn until_readyz_contains(&self, text: &str) -> Answer {
         let started = Instant::now();
         loop {
@@ -275,7 +276,8 @@ impl Answer {
         assert!(detail.contains(text), "{self:?}");
     }
 
-    /// The body of an answer to a repeated request, without the fields that a first answer does not have.
+    /// The body of an answer to a repeated request, without the fields that a first answer does not
+    /// have.
     #[track_caller]
     pub(crate) fn replayed(self) -> Value {
         let mut body = self.ok();

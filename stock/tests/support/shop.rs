@@ -203,7 +203,8 @@ impl Pair {
     }
 }
 
-/// Asks for too many units until the writer decides such requests. The record is busy then, for some seconds.
+/// Asks for too many units until the writer decides such requests. The record is busy then, for
+/// some seconds.
 pub(crate) async fn until_forwarded(sender: &Client, variant: u64) {
     let burst = async || {
         let too_many = || sender.change(variant, "lock", json!({"quantity": 1_000_000}));
@@ -228,8 +229,8 @@ pub(crate) async fn figure(client: &Client, name: &str) -> f64 {
     value.map_or(0.0, |value| value.parse().unwrap())
 }
 
-/// Asks for more units than a variant has, again and again, until the handle is dropped. So its record stays hot, and
-/// does not change.
+/// Asks for more units than a variant has, again and again, until the handle is dropped. So its
+/// record stays hot, and does not change.
 pub(crate) fn keep_hot(client: &Client, variant: u64) -> AbortOnDropHandle<()> {
     let client = client.clone();
     AbortOnDropHandle::new(tokio::spawn(async move {

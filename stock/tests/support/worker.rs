@@ -19,7 +19,8 @@ use crate::support::backends::{leased, leased_with};
 use crate::support::failpoints::signal_once_at;
 use crate::support::records;
 
-/// Variables of the process: the database, the lock nodes (none for row locks), and the planted bug, if any.
+/// Variables of the process: the database, the lock nodes (none for row locks), and the planted
+/// bug, if any.
 const DATABASE: &str = "STOCK_WORKER_DATABASE";
 
 const NODES: &str = "STOCK_WORKER_NODES";
@@ -107,8 +108,8 @@ impl Worker {
         worker
     }
 
-    /// Tells the process to lock single units of these records until it was paused at this point, but `most` at most.
-    /// The answer comes after that.
+    /// Tells the process to lock single units of these records until it was paused at this point,
+    /// but `most` at most. The answer comes after that.
     pub(crate) async fn lock(&self, keys: &[StockKey], at: &str, most: u64) {
         let variants: Vec<_> = keys.iter().map(|key| key.variant_id.to_string()).collect();
         let line = format!("{} {at} {most}", variants.join(","));

@@ -1,4 +1,5 @@
-//! An instance with 1,024 files and 512 MiB of memory outlasts 5,000 clients that finish no request.
+//! An instance with 1,024 files and 512 MiB of memory outlasts 5,000 clients that finish no
+//! request.
 
 use std::time::Duration;
 

@@ -67,7 +67,8 @@ async fn the_demo_retries_through_a_database_restart_and_does_not_oversell() {
         .await;
         tokio::time::sleep(std::time::Duration::from_secs(1)).await;
         server.kill().await.unwrap();
-        // Longer than the timeout for a connection. A shorter outage may fall between two transactions.
+        // Longer than the timeout for a connection. A shorter outage may fall between two
+        // transactions.
         tokio::time::sleep(std::time::Duration::from_secs(7)).await;
         server.restart().await.unwrap();
     };

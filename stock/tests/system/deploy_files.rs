@@ -15,7 +15,8 @@ use crate::support::service::{Client, Running};
 /// Labels that Prometheus adds.
 const ADDED: [&str; 2] = ["instance", "job"];
 
-/// The output of `deploy_files.py` about these files. It also checks them against the schemas of Kubernetes.
+/// The output of `deploy_files.py` about these files. It also checks them against the schemas of
+/// Kubernetes.
 fn told(kind: &str) -> Vec<String> {
     let python = std::env::var("TESTKIT_PYTHON")
         .expect("`cargo xtask test --long` sets TESTKIT_PYTHON, and installs what it needs");
@@ -172,7 +173,8 @@ fn the_kubernetes_manifest_makes_only_tmp_writable_for_an_instance() {
     assert_eq!(told("writable"), ["/tmp"]);
 }
 
-/// Checks that a token can read the metrics of a service with these `STOCK_TOKENS`, and change nothing.
+/// Checks that a token can read the metrics of a service with these `STOCK_TOKENS`, and change
+/// nothing.
 async fn assert_only_monitors(token: &str, tokens: &str) {
     assert!(token.len() >= stock::settings::SHORTEST_TOKEN, "{token}");
     let service = Service::start(&[("STOCK_TOKENS", tokens)]).await;

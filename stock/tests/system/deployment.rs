@@ -80,7 +80,8 @@ async fn a_lock_node_failover_behind_one_address_fails_no_request() {
     assert_eq!(load.end().await, [""; 0]);
 }
 
-/// Makes this many changes, two in each request, while instances and the database fail. Each request is sent twice.
+/// Makes this many changes, two in each request, while instances and the database fail. Each
+/// request is sent twice.
 async fn make_changes(urls: Vec<String>, changes: usize) {
     let http = http_client();
     let clients = (0..16).map(async |client| {

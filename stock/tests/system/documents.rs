@@ -36,7 +36,8 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/docs/deploying.md", "sql", "this file"),
 ];
 
-/// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's settings and proxies.
+/// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's
+/// settings and proxies.
 const STOCK: &str = r#"
 trap 'kill $(jobs -p) 2>/dev/null' EXIT
 curl() { command curl --disable --noproxy '*' "$@"; }
@@ -54,8 +55,8 @@ stock() {
 }
 "#;
 
-/// Prepares a shell with the program, and a folder with the sample file where the repository has it.
-/// The only settings are a free port, and a shutdown without a pause.
+/// Prepares a shell with the program, and a folder with the sample file where the repository has
+/// it. The only settings are a free port, and a shutdown without a pause.
 pub(super) fn shell_with_stock(port: &Port) -> String {
     let program = Path::new(program::STOCK);
     let (programs, port) = (program.parent().unwrap().display(), port.number());

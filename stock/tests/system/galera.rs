@@ -17,7 +17,8 @@ use crate::support::records::{self, lock};
 /// How often new instances sell on the cluster.
 const ROUNDS: u64 = 3;
 
-/// Refuses the entries of a session that does not wait for other nodes before it reads, updates and inserts.
+/// Refuses the entries of a session that does not wait for other nodes before it reads, updates and
+/// inserts.
 const TRIGGER: &str = "CREATE TRIGGER waits BEFORE INSERT ON product_stock_logs FOR EACH ROW
     IF @@wsrep_sync_wait & 7 <> 7 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'does not wait'; END IF";
 
@@ -47,7 +48,8 @@ async fn on_galera_the_feed_cursor_keeps_a_gap_in_log_ids_until_the_gap_is_old()
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1), (2, 2)]);
     assert_eq!(shop.path, "/v1/changes?after=5,3-3");
-    // The newest entry stays. If it changed, the service would conclude that the database has gone back in time.
+    // The newest entry stays. If it changed, the service would conclude that the database has gone
+    // back in time.
     let later =
         "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 2 MINUTE WHERE id < 5";
     shop.backend.by_hand(later).await;

@@ -36,7 +36,8 @@ impl Sale {
         }
     }
 
-    /// Waits until one instance is the writer, and the other one forwards to it. Returns the writer.
+    /// Waits until one instance is the writer, and the other one forwards to it. Returns the
+    /// writer.
     async fn until_elected(&self) -> usize {
         let is_writer = async |at: usize| self.instances[at].figure("stock_is_writer").await > 0.5;
         eventually(async || is_writer(0).await != is_writer(1).await).await;
@@ -62,7 +63,8 @@ async fn a_sale_survives_a_sentinel_failover_and_a_writer_is_elected_again() {
     sale.until_elected().await;
     let new = group.fail_over().await;
     group.servers[1 - new].kill().await.unwrap();
-    // The replica lacks the writer's lease if it was cut off. So an instance must win it on the new primary.
+    // The replica lacks the writer's lease if it was cut off. So an instance must win it on the new
+    // primary.
     let leases = async || group.servers[new].keys("lock:product_stock:writer:*").await;
     group.servers[new].command(&["FLUSHALL"]).await.unwrap();
     eventually(async || !leases().await.is_empty()).await;

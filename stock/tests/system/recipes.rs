@@ -9,7 +9,8 @@ use crate::support::files::Shop;
 use crate::support::program::Service;
 use crate::support::service::Answer;
 
-/// The requests that a payment provider's notices cause. The shop cannot know whether they are up to date.
+/// The requests that a payment provider's notices cause. The shop cannot know whether they are up
+/// to date.
 const NOTICES: [&str; 3] = ["/extend", "/reserve", "/unlock"];
 
 /// A `POST` of the page.

@@ -1,4 +1,5 @@
-//! Backups during a sale, taken and restored by the commands of the manual, on servers with their own defaults.
+//! Backups during a sale, taken and restored by the commands of the manual, on servers with their
+//! own defaults.
 
 mod manual;
 mod setbacks;
@@ -15,7 +16,8 @@ use self::manual::Operator;
 
 const VARIANTS: [u64; 3] = [1, 2, 3];
 
-/// Sells before, during and after the backup, and kills the service. Returns how many units the backup may have locked.
+/// Sells before, during and after the backup, and kills the service. Returns how many units the
+/// backup may have locked.
 async fn back_up_during_a_sale(operator: &Operator) -> Range<u64> {
     let program = operator.serve().await;
     let client = &program.client;

@@ -15,8 +15,9 @@ use self::tables::Tables;
 use crate::support::own_process::own_process;
 use crate::support::service::{Client, config, open};
 
-/// The most rows that MariaDB reads for one job, and the most pages that SQLite does. Both leave room for the background
-/// passes of a slow machine, and are far below a scan of the smallest index.
+/// The most rows that MariaDB reads for one job, and the most pages that SQLite does. Both leave
+/// room for the background passes of a slow machine, and are far below a scan of the smallest
+/// index.
 const ROWS: u64 = 8_000;
 const PAGES: u64 = 200;
 
@@ -146,8 +147,8 @@ async fn reads(jobs: &mut Jobs, client: &Client) {
     }
 }
 
-/// The search for a page goes on to the only match, which is the last record. Without time, it ends after one statement,
-/// which examines a part of the records.
+/// The search for a page goes on to the only match, which is the last record. Without time, it ends
+/// after one statement, which examines a part of the records.
 async fn running_out(jobs: &mut Jobs, client: &Client, settings: &Settings) {
     let last = jobs.tables.rows;
     let hurried = Settings {

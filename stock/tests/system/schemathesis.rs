@@ -10,7 +10,8 @@ async fn schemathesis_finds_no_response_that_violates_the_openapi_document() {
     try_everything(&Running::start().await, None, "60").await;
 }
 
-/// With a token, some requests have no token or a wrong one. The service must refuse them as described.
+/// With a token, some requests have no token or a wrong one. The service must refuse them as
+/// described.
 #[tokio::test(flavor = "multi_thread")]
 async fn schemathesis_finds_no_openapi_violation_when_a_token_is_required() {
     let token = "sixteen-letters.";
@@ -39,8 +40,8 @@ async fn try_everything(running: &Running, token: Option<&str>, examples: &str) 
     let folder = tempfile::tempdir().unwrap();
     let program = std::path::Path::new(&python).with_file_name("schemathesis");
     let mut command = tokio::process::Command::new(program);
-    // The stream is left out, because it never ends. Some rules about parameters cannot be described, so valid requests
-    // may be refused.
+    // The stream is left out, because it never ends. Some rules about parameters cannot be
+    // described, so valid requests may be refused.
     command.args([
         "run",
         &url,

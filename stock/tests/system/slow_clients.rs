@@ -7,7 +7,8 @@ use tokio::net::TcpStream;
 
 use crate::support::service::Running;
 
-/// A connection without a first request is closed. After a request, a load balancer may leave it idle for longer.
+/// A connection without a first request is closed. After a request, a load balancer may leave it
+/// idle for longer.
 #[tokio::test(flavor = "multi_thread")]
 async fn connections_without_a_complete_request_time_out_and_keep_alive_ones_stay() {
     let running = Running::start().await;

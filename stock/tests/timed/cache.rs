@@ -142,7 +142,8 @@ async fn is_named_once(spoil: &[&str], password: &str, cause: &str) {
     );
 }
 
-/// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first request.
+/// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first
+/// request.
 #[tokio::test(flavor = "multi_thread")]
 async fn cache_warming_loads_the_listed_records_before_the_first_request() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());

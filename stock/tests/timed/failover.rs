@@ -51,8 +51,8 @@ async fn primary_and_replica() -> (SqlServer, SqlServer) {
     (primary, replica)
 }
 
-/// Makes the replica the new primary, like a managed database. The old primary keeps its connections and refuses
-/// writes.
+/// Makes the replica the new primary, like a managed database. The old primary keeps its
+/// connections and refuses writes.
 async fn fail_over(primary: &SqlServer, replica: &SqlServer, address: &Proxy) {
     primary
         .query("", "SET GLOBAL read_only = ON")
@@ -92,7 +92,8 @@ async fn a_database_that_fails_over_behind_one_address_is_used_again_within_ten_
     load.end().await;
 }
 
-/// The old primary becomes read-only and keeps its connections. New connections lead to the new primary.
+/// The old primary becomes read-only and keeps its connections. New connections lead to the new
+/// primary.
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_move_to_the_new_primary_within_seconds_after_the_old_turns_read_only() {
     let (old, new) = (

@@ -45,7 +45,8 @@ pub(crate) struct Child {
 }
 
 impl Child {
-    /// Starts `command`, sends `orders`, and returns when the child is ready. `heard` gets its later lines.
+    /// Starts `command`, sends `orders`, and returns when the child is ready. `heard` gets its
+    /// later lines.
     pub(crate) async fn start(
         mut command: Command,
         name: &str,
@@ -54,7 +55,8 @@ impl Child {
         heard: impl Fn(String) + Send + 'static,
     ) -> anyhow::Result<Arc<Self>> {
         let child = testkit::Child::spawn(&mut command)?;
-        // Sent over standard input, because other users can see arguments, and URLs may have passwords.
+        // Sent over standard input, because other users can see arguments, and URLs may have
+        // passwords.
         child.say(orders).await?;
         child.line_after(READY, PATIENCE).await?;
         Ok(Self::watch(Program::Ours(child), name, record, heard))

@@ -1,5 +1,5 @@
-//! A lock client as a process. Its tasks take locks, change the protected data, and report what happens. It writes even
-//! if its lease is lost, because the token must stop it.
+//! A lock client as a process. Its tasks take locks, change the protected data, and report what
+//! happens. It writes even if its lease is lost, because the token must stop it.
 
 mod foreign;
 mod orders;
@@ -44,7 +44,8 @@ struct Work {
     dropping: tokio::sync::Notify,
 }
 
-/// Reads its orders from standard input, works until the input ends, and writes events to standard output.
+/// Reads its orders from standard input, works until the input ends, and writes events to standard
+/// output.
 ///
 /// # Errors
 ///

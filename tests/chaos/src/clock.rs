@@ -1,5 +1,5 @@
-//! One clock for all processes: nanoseconds since the start of the machine, including suspension. Leases use the same
-//! clock, and no fault changes it.
+//! One clock for all processes: nanoseconds since the start of the machine, including suspension.
+//! Leases use the same clock, and no fault changes it.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Faults of nodes, connections, the database and clients. Each is a small type that can be injected and undone.
+//! Faults of nodes, connections, the database and clients. Each is a small type that can be
+//! injected and undone.
 
 pub(crate) mod client;
 pub(crate) mod clock;

@@ -1,5 +1,5 @@
-//! A stock instance as a process: a repository with given nodes and a database. It answers requests as lines of text,
-//! and can pause itself (SIGSTOP) at a given point.
+//! A stock instance as a process: a repository with given nodes and a database. It answers requests
+//! as lines of text, and can pause itself (SIGSTOP) at a given point.
 
 mod orders;
 mod requests;
@@ -53,7 +53,8 @@ impl Repository {
     }
 }
 
-/// Reads orders and requests from standard input until it ends, and writes answers to standard output.
+/// Reads orders and requests from standard input until it ends, and writes answers to standard
+/// output.
 ///
 /// # Errors
 ///
@@ -177,8 +178,8 @@ async fn read(repository: &dyn StockRepository, variant: u64) -> Outcome {
 /// Pauses this process the next time it reaches this point.
 fn stop_once_at(moment: &str) -> Outcome {
     let stopped = AtomicBool::new(false);
-    // The signal goes to this thread. Sent to the process, it could reach another thread, and this one would continue
-    // for a moment.
+    // The signal goes to this thread. Sent to the process, it could reach another thread, and this
+    // one would continue for a moment.
     let stop = move || {
         if !stopped.swap(true, Ordering::SeqCst) {
             let _ = raise(Signal::SIGSTOP);

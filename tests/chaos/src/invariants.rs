@@ -1,5 +1,5 @@
-//! The invariants, one file each. They must hold under every fault. Each checks the record of a run, and returns its
-//! violations.
+//! The invariants, one file each. They must hold under every fault. Each checks the record of a
+//! run, and returns its violations.
 
 mod checkout;
 mod exclusion;
@@ -27,7 +27,8 @@ pub(crate) enum Invariant {
     Exclusion,
     /// Tokens grow.
     Tokens,
-    /// No write under an older token comes after one under a newer one, and no accepted write is lost.
+    /// No write under an older token comes after one under a newer one, and no accepted write is
+    /// lost.
     StaleWrites,
     /// No level was ever negative.
     NothingNegative,

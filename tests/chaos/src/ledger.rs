@@ -1,6 +1,7 @@
-//! The data that the locks protect: counters in a separate Redis without faults. It checks tokens like a real database
-//! should: a holder claims a record before it reads, and its write is refused if a larger token has come since.
-//! Accepted writes are listed in order, so a lost one would be noticed.
+//! The data that the locks protect: counters in a separate Redis without faults. It checks tokens
+//! like a real database should: a holder claims a record before it reads, and its write is refused
+//! if a larger token has come since. Accepted writes are listed in order, so a lost one would be
+//! noticed.
 
 use std::time::Duration;
 

@@ -21,8 +21,8 @@ const HEAD: Duration = Duration::from_millis(800);
 /// The time after the last fault, in which the clients recover.
 const TAIL: Duration = Duration::from_millis(1_500);
 
-/// A fault: its start, counted from the beginning, and its duration. Faults of one lane never overlap, even if undoing
-/// one takes longer than planned.
+/// A fault: its start, counted from the beginning, and its duration. Faults of one lane never
+/// overlap, even if undoing one takes longer than planned.
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) lane: usize,
@@ -53,8 +53,8 @@ impl Choice {
     }
 }
 
-/// Random faults in each of `lanes` lanes. A target belongs to one lane. So at most `lanes` targets fail at the same
-/// time, and none has two faults.
+/// Random faults in each of `lanes` lanes. A target belongs to one lane. So at most `lanes` targets
+/// fail at the same time, and none has two faults.
 pub(crate) fn random(seed: u64, length: Duration, lanes: usize, menu: &[Choice]) -> Vec<Step> {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut steps = Vec::new();

@@ -1,4 +1,5 @@
-//! The record of a run: requests and answers, faults, and the final contents of the database and the ledger.
+//! The record of a run: requests and answers, faults, and the final contents of the database and
+//! the ledger.
 
 pub(crate) mod locks;
 pub(crate) mod stock;

@@ -80,8 +80,8 @@ impl Report {
         Self::of(scenario, settings, history, invariants)
     }
 
-    /// The report of an unfinished run, with the reason. Its invariants are not checked, because half of a record shows
-    /// nothing.
+    /// The report of an unfinished run, with the reason. Its invariants are not checked, because
+    /// half of a record shows nothing.
     pub(crate) fn unfinished(
         scenario: &Scenario,
         settings: &Settings,
@@ -163,8 +163,8 @@ impl Report {
         self.invariants.iter().flat_map(broken)
     }
 
-    /// Writes the report as Markdown, JSON and a picture into a folder. Reports of failed runs are kept. Others are
-    /// replaced by the next run with the same seed.
+    /// Writes the report as Markdown, JSON and a picture into a folder. Reports of failed runs are
+    /// kept. Others are replaced by the next run with the same seed.
     pub(crate) fn write(&self, reports: &Path, history: &History) -> anyhow::Result<()> {
         let folder = self.folder(reports);
         fs::create_dir_all(&folder)

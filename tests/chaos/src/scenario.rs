@@ -62,10 +62,10 @@ impl Scenario {
         (self.needs)()
     }
 
-    /// The length of a round if this much time is left: a minute, but never less than the scenario needs. A minute is
-    /// long enough for a dozen faults, and short enough to keep the record in memory. `load` takes all of the time,
-    /// because a leak needs time to show, and its record is small. The length is in whole seconds, so that the replay
-    /// command can repeat it.
+    /// The length of a round if this much time is left: a minute, but never less than the scenario
+    /// needs. A minute is long enough for a dozen faults, and short enough to keep the record in
+    /// memory. `load` takes all of the time, because a leak needs time to show, and its record is
+    /// small. The length is in whole seconds, so that the replay command can repeat it.
     #[must_use]
     pub fn round(&self, left: Duration) -> Duration {
         let left = Duration::from_secs((left + Duration::from_millis(500)).as_secs());
@@ -131,8 +131,8 @@ pub fn find(name: &str) -> Option<&'static Scenario> {
     scenarios().iter().find(|scenario| scenario.name == name)
 }
 
-/// Runs a scenario, checks its invariants, and writes a report. If the run cannot be finished, for example because a
-/// server does not start, the report gives the reason.
+/// Runs a scenario, checks its invariants, and writes a report. If the run cannot be finished, for
+/// example because a server does not start, the report gives the reason.
 ///
 /// # Errors
 ///

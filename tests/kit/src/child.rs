@@ -12,7 +12,8 @@ use tokio::sync::{Mutex, watch};
 use crate::error::StartError;
 use crate::process::Process;
 
-/// A [`Process`] with pipes to its standard input and output. One task can read its lines while another writes.
+/// A [`Process`] with pipes to its standard input and output. One task can read its lines while
+/// another writes.
 #[derive(Debug)]
 pub struct Child {
     process: Process,
@@ -35,7 +36,8 @@ impl Child {
         let (input, output) = pipes(&process).map_err(StartError::io("cannot talk to a child"))?;
         let (lines, log) = watch::channel(Vec::new());
         if let Some(errors) = process.child().stderr.take() {
-            // Reads in a thread, so that the child never blocks on its log while the test's runtime is busy.
+            // Reads in a thread, so that the child never blocks on its log while the test's runtime
+            // is busy.
             std::thread::spawn(move || copy_log(errors, &lines));
         }
         Ok(Self {
@@ -47,8 +49,8 @@ impl Child {
         })
     }
 
-    /// Starts the command, and keeps its standard error as the [log](Self::log). The log is also copied to the standard
-    /// error of this process.
+    /// Starts the command, and keeps its standard error as the [log](Self::log). The log is also
+    /// copied to the standard error of this process.
     ///
     /// # Errors
     ///
@@ -78,8 +80,8 @@ impl Child {
         self.output.lock().await.next_line().await.ok().flatten()
     }
 
-    /// Waits for the next line that contains `mark`, and returns the text after the mark. Other lines are skipped,
-    /// because a test runner writes to the same output.
+    /// Waits for the next line that contains `mark`, and returns the text after the mark. Other
+    /// lines are skipped, because a test runner writes to the same output.
     ///
     /// # Errors
     ///
@@ -105,7 +107,8 @@ impl Child {
         lines.iter().flat_map(|line| [line, "\n"]).collect()
     }
 
-    /// Waits for the next line of the log that contains `words`, and returns it. The next call searches after that line.
+    /// Waits for the next line of the log that contains `words`, and returns it. The next call
+    /// searches after that line.
     ///
     /// # Errors
     ///
@@ -127,7 +130,8 @@ impl Child {
         Err(io::Error::other(missing))
     }
 
-    /// Closes the input, and waits for the end of the child. Returns its unread lines and its whole log.
+    /// Closes the input, and waits for the end of the child. Returns its unread lines and its whole
+    /// log.
     ///
     /// # Errors
     ///

@@ -1,5 +1,5 @@
-//! The Markdown files of this project, tested like a reader would use them: all commands of a file run in one shell, in
-//! order.
+//! The Markdown files of this project, tested like a reader would use them: all commands of a file
+//! run in one shell, in order.
 
 mod generated;
 mod links;
@@ -127,8 +127,9 @@ impl Document {
             .filter(move |block| block.language == language)
     }
 
-    /// Runs the commands of all `console` blocks in one shell, after `before`. Each must succeed, and print what the
-    /// document shows. There, `…` stands for any text. `here` replaces names in the document by those on this machine.
+    /// Runs the commands of all `console` blocks in one shell, after `before`. Each must succeed,
+    /// and print what the document shows. There, `…` stands for any text. `here` replaces names in
+    /// the document by those on this machine.
     ///
     /// # Panics
     ///

@@ -14,10 +14,12 @@ pub(crate) struct Folder {
 }
 
 impl Folder {
-    /// Makes a new folder. The reaper gets its name first, because the process may die right after making it.
+    /// Makes a new folder. The reaper gets its name first, because the process may die right after
+    /// making it.
     pub(crate) fn create() -> Result<Self, StartError> {
         let failed = || StartError::io("cannot make a temporary folder");
-        // The reaper compares this path with working folders from the system, which have no links in them.
+        // The reaper compares this path with working folders from the system, which have no links
+        // in them.
         let parent = std::env::temp_dir().canonicalize().map_err(failed())?;
         let path = parent.join(format!("testkit-{:016x}", rand::random::<u64>()));
         Reaper::get()?.watch_folder(&path)?;

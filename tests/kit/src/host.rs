@@ -1,4 +1,5 @@
-//! The places where a server can run, and the faults there. They are the same for Redis and SQL servers.
+//! The places where a server can run, and the faults there. They are the same for Redis and SQL
+//! servers.
 
 pub(crate) mod container;
 pub(crate) mod local;
@@ -10,7 +11,8 @@ use crate::error::{FaultError, StartError};
 use container::ContainerHost;
 use local::LocalHost;
 
-/// How long a server may take to answer. This is much longer than usual, because test machines get busy.
+/// How long a server may take to answer. This is much longer than usual, because test machines get
+/// busy.
 const READY_WITHIN: Duration = Duration::from_secs(90);
 
 /// One of the places where a server can run.
@@ -117,7 +119,8 @@ impl Host {
         F: Future<Output = bool>,
     {
         let started = Instant::now();
-        // A container needs seconds to start, and each check of its state is a request to the engine.
+        // A container needs seconds to start, and each check of its state is a request to the
+        // engine.
         let pause = Duration::from_millis(if self.is_in_container() { 200 } else { 4 });
         loop {
             if let Self::Local(host) = self {

@@ -1,15 +1,16 @@
 //! Real servers for tests, with faults.
 //!
-//! The tests of this workspace use no mocks, but real servers on free local ports. This library starts them:
-//! [`RedisServer`], [`SqlServer`], [`StockServer`], any other [`Child`], and a [`Proxy`] between client and server.
-//! It also has small clients ([`cli`], [`RedisServer::command`], [`SqlServer::query`]), so that a test does not depend on
-//! the client under test.
+//! The tests of this workspace use no mocks, but real servers on free local ports. This library
+//! starts them: [`RedisServer`], [`SqlServer`], [`StockServer`], any other [`Child`], and a
+//! [`Proxy`] between client and server. It also has small clients ([`cli`],
+//! [`RedisServer::command`], [`SqlServer::query`]), so that a test does not depend on the client
+//! under test.
 //!
-//! Servers are child processes with a temporary folder if a program is installed (`redis-server` or `valkey-server`,
-//! `mariadbd` or `mysqld`). Otherwise they run in containers, which `testcontainers` starts. That
-//! needs the feature `containers`. Without either, a [`StartError`] says what to install. A server is
-//! stopped and removed when its value is dropped. If the test process is killed, a small shell, the
-//! reaper, does this.
+//! Servers are child processes with a temporary folder if a program is installed (`redis-server` or
+//! `valkey-server`, `mariadbd` or `mysqld`). Otherwise they run in containers, which
+//! `testcontainers` starts. That needs the feature `containers`. Without either, a [`StartError`]
+//! says what to install. A server is stopped and removed when its value is dropped. If the test
+//! process is killed, a small shell, the reaper, does this.
 
 mod child;
 pub mod documents;

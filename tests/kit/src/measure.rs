@@ -1,4 +1,5 @@
-//! What the benches share: they collect figures on a [`Sheet`], and show them as [`Table`]s and as a [`chart()`].
+//! What the benches share: they collect figures on a [`Sheet`], and show them as [`Table`]s and as
+//! a [`chart()`].
 
 mod chart;
 mod harness;

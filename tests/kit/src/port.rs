@@ -1,8 +1,8 @@
 //! Free ports that stay reserved.
 //!
-//! Port 0 would give an ephemeral port. When its server is killed, any outgoing connection may get the same port, and
-//! the restart fails. So ports are below the ephemeral range. While a [`Port`] lives, a UDP socket with the same number
-//! tells other test processes that the port is taken.
+//! Port 0 would give an ephemeral port. When its server is killed, any outgoing connection may get
+//! the same port, and the restart fails. So ports are below the ephemeral range. While a [`Port`]
+//! lives, a UDP socket with the same number tells other test processes that the port is taken.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::RangeInclusive;
@@ -14,8 +14,9 @@ use crate::error::StartError;
 /// The ports of most servers.
 const USUAL: RangeInclusive<u16> = 10_000..=30_000;
 
-/// The ports of Redis Cluster members. A member's bus port is its port plus 10,000, and Redis 6.2 cannot change that.
-/// These bus ports lie between [`USUAL`] and the ephemeral range, so no other test gets them.
+/// The ports of Redis Cluster members. A member's bus port is its port plus 10,000, and Redis 6.2
+/// cannot change that. These bus ports lie between [`USUAL`] and the ephemeral range, so no other
+/// test gets them.
 const CLUSTER: RangeInclusive<u16> = 20_001..=22_767;
 
 /// A TCP port on 127.0.0.1. No other test process gets it while this value lives.

@@ -13,7 +13,8 @@ use crate::reaper::Reaper;
 /// How often a wait looks at the state of the process.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// A running or paused child process. It is killed on drop, or by the reaper if the test was killed.
+/// A running or paused child process. It is killed on drop, or by the reaper if the test was
+/// killed.
 #[derive(Debug)]
 pub struct Process {
     child: Mutex<process::Child>,
@@ -101,7 +102,8 @@ impl Process {
     ///
     /// If the process has ended.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
-        // Checks for the end first, because the id of a reaped process may belong to another process.
+        // Checks for the end first, because the id of a reaped process may belong to another
+        // process.
         if let Some(status) = self.exit_status()? {
             return Err(io::Error::other(format!("the process has ended: {status}")));
         }

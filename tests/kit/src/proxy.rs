@@ -1,5 +1,5 @@
-//! A TCP proxy between a client and a server, for network faults: a partition in one or both directions, a delay, or a
-//! reset. A hook can see or change the bytes.
+//! A TCP proxy between a client and a server, for network faults: a partition in one or both
+//! directions, a delay, or a reset. A hook can see or change the bytes.
 
 mod hook;
 mod pump;
@@ -31,8 +31,8 @@ static NETWORK: LazyLock<Runtime> = LazyLock::new(|| {
 pub enum Mode {
     /// Forwards them.
     Forward,
-    /// Holds them back in both directions. Nothing is lost, and neither side is notified. They are forwarded when the mode
-    /// changes. New connections are accepted and wait too.
+    /// Holds them back in both directions. Nothing is lost, and neither side is notified. They are
+    /// forwarded when the mode changes. New connections are accepted and wait too.
     BlackHole,
     /// The server gets requests, but its answers do not arrive.
     BlackHoleReplies,
@@ -40,8 +40,9 @@ pub enum Mode {
     BlackHoleRequests,
     /// Forwards them later, in each direction. A round trip takes twice as long.
     Delay(Duration),
-    /// Puts the server at a distance: a round trip takes a random time in this range longer. Requests wait for all of
-    /// that time, and responses pass at once. Neither side can tell that from two halves, and the proxy wakes less often.
+    /// Puts the server at a distance: a round trip takes a random time in this range longer.
+    /// Requests wait for all of that time, and responses pass at once. Neither side can tell that
+    /// from two halves, and the proxy wakes less often.
     RoundTrip {
         /// The shortest added time.
         least: Duration,
@@ -71,8 +72,8 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts a proxy on a free port, in the mode `Forward`. The server need not run yet. For each client the proxy
-    /// connects to the server, and closes the client's connection if that fails.
+    /// Starts a proxy on a free port, in the mode `Forward`. The server need not run yet. For each
+    /// client the proxy connects to the server, and closes the client's connection if that fails.
     ///
     /// # Panics
     ///
@@ -83,8 +84,8 @@ impl Proxy {
 
     /// Starts a proxy that calls `hook` with the bytes of each read. The hook may change them.
     ///
-    /// Each direction of each connection gets its own clone of the hook. So a hook can keep the beginning of a message
-    /// until the rest arrives.
+    /// Each direction of each connection gets its own clone of the hook. So a hook can keep the
+    /// beginning of a message until the rest arrives.
     ///
     /// # Panics
     ///
@@ -128,7 +129,8 @@ impl Proxy {
         self.order.send_modify(|order| order.mode = mode);
     }
 
-    /// Sends new connections to another server. Present ones stay, as with the address of a managed database.
+    /// Sends new connections to another server. Present ones stay, as with the address of a managed
+    /// database.
     pub fn lead_to(&self, upstream: SocketAddr) {
         self.order.send_modify(|order| order.upstream = upstream);
     }

@@ -1,5 +1,6 @@
-//! The reaper: a shell beside the test process. It cleans up if the process was interrupted, aborted or killed, because
-//! no drop code runs then. It notices the end of the process by the end of a pipe.
+//! The reaper: a shell beside the test process. It cleans up if the process was interrupted,
+//! aborted or killed, because no drop code runs then. It notices the end of the process by the end
+//! of a pipe.
 
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
@@ -12,7 +13,8 @@ use crate::error::StartError;
 /// The reaper of this process.
 #[derive(Debug)]
 pub(crate) struct Reaper {
-    // Closed on exec, so that no server inherits it and keeps it open. Never dropped, so that it ends with the process.
+    // Closed on exec, so that no server inherits it and keeps it open. Never dropped, so that it
+    // ends with the process.
     pipe: Mutex<ChildStdin>,
 }
 

@@ -28,7 +28,8 @@ pub enum Restart {
     WithData,
 }
 
-/// A running Redis (or Valkey) server. It is stopped, and its folder removed, when this value is dropped.
+/// A running Redis (or Valkey) server. It is stopped, and its folder removed, when this value is
+/// dropped.
 #[derive(Debug)]
 pub struct RedisServer {
     host: Host,
@@ -88,7 +89,8 @@ impl RedisServer {
         self.addr().port()
     }
 
-    /// Kills the server (SIGKILL). Connections break, and data that was not on disk is lost. Another call does nothing.
+    /// Kills the server (SIGKILL). Connections break, and data that was not on disk is lost.
+    /// Another call does nothing.
     ///
     /// # Errors
     ///
@@ -143,8 +145,8 @@ impl RedisServer {
     ///
     /// # Errors
     ///
-    /// As [`RedisServer::kill`] and [`RedisServer::start`]. [`FaultError::NotPersistent`] if the server has no data on
-    /// disk.
+    /// As [`RedisServer::kill`] and [`RedisServer::start`]. [`FaultError::NotPersistent`] if the
+    /// server has no data on disk.
     pub async fn restart(&self, restart: Restart) -> Result<(), FaultError> {
         if restart == Restart::WithData && !self.persistent {
             return Err(FaultError::NotPersistent);
@@ -161,7 +163,8 @@ impl RedisServer {
     ///
     /// # Errors
     ///
-    /// If the server does not answer within five seconds. An error of the server is a [`Reply::Error`].
+    /// If the server does not answer within five seconds. An error of the server is a
+    /// [`Reply::Error`].
     pub async fn command(&self, command: &[&str]) -> io::Result<Reply> {
         let hello: Vec<Vec<&str>> = self
             .hello

@@ -56,8 +56,8 @@ impl From<&str> for Reply {
 ///
 /// # Panics
 ///
-/// If the server does not answer within five seconds. [`RedisServer::command`](crate::RedisServer::command) returns
-/// this as an error.
+/// If the server does not answer within five seconds.
+/// [`RedisServer::command`](crate::RedisServer::command) returns this as an error.
 pub async fn cli(addr: SocketAddr, command: &[&str]) -> Reply {
     match ask(addr, &[command]).await {
         Ok(reply) => reply,

@@ -11,7 +11,8 @@ use crate::error::StartError;
 use crate::folder::Folder;
 use crate::program::library;
 
-/// A host name with two addresses. The first answers no attempt to connect, like a host that is gone.
+/// A host name with two addresses. The first answers no attempt to connect, like a host that is
+/// gone.
 #[derive(Debug)]
 pub struct SilentHost {
     folder: Folder,

@@ -1,5 +1,5 @@
-//! MySQL and MariaDB servers, as processes or containers. They are durable as in production: committed data survives a
-//! kill.
+//! MySQL and MariaDB servers, as processes or containers. They are durable as in production:
+//! committed data survives a kill.
 
 mod builder;
 mod client;
@@ -25,7 +25,8 @@ const OPEN_TRANSACTIONS: &str = "SELECT trx_id, trx_state, trx_started, trx_rows
 /// A row of a result, with each value as text. `None` is NULL.
 pub type Row = Vec<Option<String>>;
 
-/// A running MariaDB or MySQL server. It is stopped, and its folder removed, when this value is dropped.
+/// A running MariaDB or MySQL server. It is stopped, and its folder removed, when this value is
+/// dropped.
 #[derive(Debug)]
 pub struct SqlServer {
     host: Host,
@@ -36,7 +37,8 @@ pub struct SqlServer {
 }
 
 impl SqlServer {
-    /// Starts a server with an empty database `test` on a free port: `mariadbd` or `mysqld`, else MySQL in a container.
+    /// Starts a server with an empty database `test` on a free port: `mariadbd` or `mysqld`, else
+    /// MySQL in a container.
     ///
     /// # Errors
     ///
@@ -54,14 +56,14 @@ impl SqlServer {
     ///
     /// # Errors
     ///
-    /// If the container engine or the image is not available. [`containers_available`](crate::containers_available)
-    /// checks this.
+    /// If the container engine or the image is not available.
+    /// [`containers_available`](crate::containers_available) checks this.
     pub async fn container_mysql9() -> Result<Self, StartError> {
         Self::builder().start_container().await
     }
 
-    /// `mysql://root@127.0.0.1:PORT/DATABASE`, or the same on the server from the environment variable. Creates
-    /// nothing.
+    /// `mysql://root@127.0.0.1:PORT/DATABASE`, or the same on the server from the environment
+    /// variable. Creates nothing.
     #[must_use]
     pub fn url(&self, database: &str) -> String {
         match &self.named {
@@ -74,8 +76,9 @@ impl SqlServer {
         }
     }
 
-    /// As [`SqlServer::url`], but without the proxy of a container's published port, which delays answers by up to 40
-    /// ms. For measurements. The address changes when the container is created again.
+    /// As [`SqlServer::url`], but without the proxy of a container's published port, which delays
+    /// answers by up to 40 ms. For measurements. The address changes when the container is created
+    /// again.
     ///
     /// # Errors
     ///
@@ -131,8 +134,9 @@ impl SqlServer {
     pub async fn transactions_ended(&self, within: Duration) -> io::Result<()> {
         let started = Instant::now();
         loop {
-            // The pause also comes before the first query. InnoDB answers from a cache, which it renews only after 100
-            // ms without a query. Faster polling would always get the same answer.
+            // The pause also comes before the first query. InnoDB answers from a cache, which it
+            // renews only after 100 ms without a query. Faster polling would always get the same
+            // answer.
             tokio::time::sleep(Duration::from_millis(150)).await;
             let open = self.query("", OPEN_TRANSACTIONS).await;
             if open.as_ref().is_ok_and(Vec::is_empty) {
@@ -145,7 +149,8 @@ impl SqlServer {
         }
     }
 
-    /// Kills the server (SIGKILL). Connections break, and uncommitted changes are lost. Another call does nothing.
+    /// Kills the server (SIGKILL). Connections break, and uncommitted changes are lost. Another
+    /// call does nothing.
     ///
     /// # Errors
     ///
@@ -205,7 +210,8 @@ impl SqlServer {
         self.host.connect().await
     }
 
-    /// Kills the server if it runs, and starts it again with its data on the same port. Returns when it answers.
+    /// Kills the server if it runs, and starts it again with its data on the same port. Returns
+    /// when it answers.
     ///
     /// # Errors
     ///

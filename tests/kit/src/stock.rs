@@ -24,7 +24,8 @@ pub struct StockServer {
 }
 
 impl StockServer {
-    /// The command that runs `program` on a free port, without the variables of the user. The caller adds settings.
+    /// The command that runs `program` on a free port, without the variables of the user. The
+    /// caller adds settings.
     pub fn command(program: impl AsRef<OsStr>) -> Command {
         Self::command_from(Command::new(program))
     }
@@ -37,7 +38,8 @@ impl StockServer {
         program
     }
 
-    /// Starts the command, and returns when the service listens. Its log is also copied to standard error.
+    /// Starts the command, and returns when the service listens. Its log is also copied to standard
+    /// error.
     ///
     /// # Errors
     ///

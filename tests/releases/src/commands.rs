@@ -65,7 +65,8 @@ pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Resu
     Ok(gone)
 }
 
-/// Defaults that were raised on purpose, each with its present value. They only set the size of the demo's sale.
+/// Defaults that were raised on purpose, each with its present value. They only set the size of the
+/// demo's sale.
 const RAISED: [(&str, &str, &str); 2] = [
     ("stock demo", "--buyers", "256"),
     ("stock demo", "--stock", "10000"),

@@ -135,7 +135,8 @@ async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Comma
     keys::dump(&node, "*", 600_000).await
 }
 
-/// The exit status, and each line of JSON in the output. `watch` does not end, so it gives its first line.
+/// The exit status, and each line of JSON in the output. `watch` does not end, so it gives its
+/// first line.
 async fn ask(redlock: &Path, node: &RedisServer, arguments: &[String]) -> anyhow::Result<Value> {
     let mut command = command(redlock, &[node.url()]);
     command.args(arguments);

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-/// Fields of responses that need a failure, or depend on the moment. Only their description is compared.
+/// Fields of responses that need a failure, or depend on the moment. Only their description is
+/// compared.
 const UNREPEATABLE: [&str; 3] = ["Problem.request_id", "Ready.problems", "Snapshot."];
 
 /// The description of a service.
@@ -26,7 +27,8 @@ struct Field {
 }
 
 impl OpenApi {
-    /// What a client can rely on: each route, its inputs, and the fields of its successful responses.
+    /// What a client can rely on: each route, its inputs, and the fields of its successful
+    /// responses.
     pub(crate) fn promises(&self) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
         for route in self.routes() {
@@ -40,7 +42,8 @@ impl OpenApi {
         found
     }
 
-    /// What a program on a generated client relies on: the names of methods, types and fields, and the order of parameters.
+    /// What a program on a generated client relies on: the names of methods, types and fields, and
+    /// the order of parameters.
     pub(crate) fn names(&self) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
         for route in self.routes() {

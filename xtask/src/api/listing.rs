@@ -1,7 +1,8 @@
 //! Turns rustdoc's JSON into lines that change only if a program could notice it.
 //!
 //! Types are named without their module, because another re-export changes the path that is shown.
-//! Lists that a program can rely on being complete get a line of their own, which an addition changes.
+//! Lists that a program can rely on being complete get a line of their own, which an addition
+//! changes.
 
 use std::fs;
 
@@ -32,8 +33,8 @@ pub(super) fn all(docs: &Crate) -> anyhow::Result<Lines> {
     Ok(all)
 }
 
-/// The items that the documentation shows. If rustdoc left out the hidden ones itself, it would also
-/// drop types that are re-exported from a hidden module.
+/// The items that the documentation shows. If rustdoc left out the hidden ones itself, it would
+/// also drop types that are re-exported from a hidden module.
 pub(super) fn documented(docs: &Crate) -> anyhow::Result<Lines> {
     let hidden = Attribute::Other("#[doc(hidden)]".to_owned());
     let mut shown = docs.clone();

@@ -1,6 +1,7 @@
 //! The command `redlock`: locks for shells and cron, and the state of the nodes.
 //!
-//! It uses the public API of the library, and adds options, exit statuses, a child process and its signals.
+//! It uses the public API of the library, and adds options, exit statuses, a child process and its
+//! signals.
 
 #[cfg(not(unix))]
 compile_error!("the command `redlock` works only on Unix; the library needs no feature `cli`");
@@ -87,8 +88,8 @@ fn completions(shell: Shell) -> Result<u8, Failure> {
     output::print(&script).map(|()| OK)
 }
 
-/// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not with clap's 2, because
-/// a command under the lock may return 2 itself.
+/// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not
+/// with clap's 2, because a command under the lock may return 2 itself.
 fn misused(error: &clap::Error) -> ExitCode {
     if matches!(
         error.kind(),

@@ -58,9 +58,9 @@ impl Command {
 
 /// Run a command under a lock.
 ///
-/// The lock is renewed while the command runs, and released when it ends. The command finds the fencing token in
-/// REDLOCK_FENCE and the resource in REDLOCK_RESOURCE (several: one per line). With --slots, it finds the number of its
-/// slot in REDLOCK_SLOT.
+/// The lock is renewed while the command runs, and released when it ends. The command finds the
+/// fencing token in REDLOCK_FENCE and the resource in REDLOCK_RESOURCE (several: one per line).
+/// With --slots, it finds the number of its slot in REDLOCK_SLOT.
 ///
 /// If the lock cannot be renewed, the command and all its descendants get SIGTERM before it ends,
 /// and SIGKILL at its end. If the command ends by itself, its background processes continue without
@@ -74,9 +74,9 @@ impl Command {
 /// A systemd unit needs KillMode=mixed. Otherwise systemd signals each process too, and the
 /// command gets SIGTERM twice.
 ///
-/// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock; 69 if no quorum of
-/// nodes responds; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be
-/// started or found.
+/// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock;
+/// 69 if no quorum of nodes responds; 76 if the lock was lost; 64 for invalid options and
+/// variables; 126 or 127 if the command cannot be started or found.
 #[derive(Debug, Args)]
 #[command(
     after_long_help = "For a job that cron starts on several hosts, and that must run on one of them:
@@ -95,18 +95,19 @@ pub(crate) struct Run {
         required_unless_present = "names"
     )]
     resources: Vec<String>,
-    /// Lock any one of NAME:0, NAME:1 and so on, so that this many commands run at a time: 1 to 64.
-    /// The lock counts as held if all slots are.
+    /// Lock any one of NAME:0, NAME:1 and so on, so that this many commands run at a time: 1 to
+    /// 64. The lock counts as held if all slots are.
     #[arg(long, value_parser = slots, value_name = "COUNT", allow_negative_numbers = true)]
     pub(crate) slots: Option<usize>,
-    /// Lock as a reader, beside other readers. A run without this flag is the writer, and comes before new readers.
+    /// Lock as a reader, beside other readers. A run without this flag is the writer, and comes
+    /// before new readers.
     #[arg(long, short, conflicts_with = "slots")]
     pub(crate) shared: bool,
     /// Lease time: how long the lock remains if redlock is killed.
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
     pub(crate) ttl: Duration,
-    /// How long to wait for the lock: a time, 0 for one attempt, or forever. Default: about 16s, which outlasts
-    /// the quarantine of restarted nodes.
+    /// How long to wait for the lock: a time, 0 for one attempt, or forever. Default: about 16s,
+    /// which outlasts the quarantine of restarted nodes.
     #[arg(long, value_parser = wait, value_name = "TIME")]
     pub(crate) wait: Option<Wait>,
     /// What to do if another client holds the lock: wait, or skip the command and exit with 0 at
@@ -174,8 +175,8 @@ pub(crate) struct Inspect {
 
 /// Show the locks that are held, and their owners.
 ///
-/// Names are found by their token counters, with SCAN. So the list is no snapshot, and misses the locks of clients in
-/// other languages. Nodes that cannot scan are reported.
+/// Names are found by their token counters, with SCAN. So the list is no snapshot, and misses the
+/// locks of clients in other languages. Nodes that cannot scan are reported.
 ///
 /// Exit status: 0 if a quorum of nodes was scanned, else 69; 71 if the list cannot be printed.
 #[derive(Debug, Args)]
@@ -189,8 +190,8 @@ pub(crate) struct List {
 
 /// Print the state of a lock, and then each change: held by an owner, free, or unknown.
 ///
-/// It looks five times a second, so it can miss a shorter lock. It runs until a signal ends it, or until a line cannot
-/// be printed because its reader is gone.
+/// It looks five times a second, so it can miss a shorter lock. It runs until a signal ends it, or
+/// until a line cannot be printed because its reader is gone.
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
     /// The resource.
@@ -202,11 +203,13 @@ pub(crate) struct Watch {
 
 /// Release the lock of another client, and show its holder.
 ///
-/// Each node deletes the key only if it still holds the value that was seen there, so a lock taken in the meantime
-/// stays. The holder is not notified. It may continue to work until its next renewal fails.
+/// Each node deletes the key only if it still holds the value that was seen there, so a lock taken
+/// in the meantime stays. The holder is not notified. It may continue to work until its next
+/// renewal fails.
 ///
-/// Exit status: 0 if the lock that was seen is gone from a quorum of nodes, or the resource was free; 75 if another
-/// client took it meanwhile, the holder keeps restoring it, or the key never expires; 69 if no quorum of nodes responds.
+/// Exit status: 0 if the lock that was seen is gone from a quorum of nodes, or the resource was
+/// free; 75 if another client took it meanwhile, the holder keeps restoring it, or the key never
+/// expires; 69 if no quorum of nodes responds.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The resource.
@@ -242,11 +245,13 @@ pub(crate) struct Preflight {
 /// The lock nodes, and how to reach them.
 #[derive(Debug, Args)]
 pub(crate) struct NodeOptions {
-    /// Lock nodes: redis://, redis+cluster://, redis+sentinel:// or unix:// URLs, separated by commas. Write rediss for
-    /// TLS [default: REDLOCK_NODES]. Prefer the variable: other users can see flags.
+    /// Lock nodes: redis://, redis+cluster://, redis+sentinel:// or unix:// URLs, separated by
+    /// commas. Write rediss for TLS [default: REDLOCK_NODES]. Prefer the variable: other users can
+    /// see flags.
     #[arg(long, value_name = "URLS")]
     pub(crate) nodes: Vec<String>,
-    /// Prefix that turns resource names into keys. Redlock clients in other languages use none or `redlock:`.
+    /// Prefix that turns resource names into keys. Redlock clients in other languages use none or
+    /// `redlock:`.
     #[arg(
         long,
         env = "REDLOCK_KEY_PREFIX",
@@ -261,7 +266,8 @@ pub(crate) struct NodeOptions {
     /// REDLOCK_MAX_TTL [default: 10s].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
-    /// How long a restarted node does not vote: max-ttl, off, or seconds. Default: REDLOCK_RESTART_GUARD, else max-ttl.
+    /// How long a restarted node does not vote: max-ttl, off, or seconds. Default:
+    /// REDLOCK_RESTART_GUARD, else max-ttl.
     #[arg(long, value_parser = restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
     /// How long nodes remember the last fencing token of a name. Each name takes memory for this
@@ -284,7 +290,8 @@ pub(crate) struct NodeOptions {
         allow_hyphen_values = true
     )]
     pub(crate) key: Option<PathBuf>,
-    /// Print JSON, one object per line: responses on standard output, events and errors on standard error.
+    /// Print JSON, one object per line: responses on standard output, events and errors on
+    /// standard error.
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -1,5 +1,5 @@
-//! Output for people or for programs: results, events, and failures with their exit status. Passwords are never
-//! printed, because nodes are shown by names without them.
+//! Output for people or for programs: results, events, and failures with their exit status.
+//! Passwords are never printed, because nodes are shown by names without them.
 
 pub(crate) mod stderr;
 
@@ -39,7 +39,8 @@ impl Output {
         print(format!("{line}\n").as_bytes())
     }
 
-    /// Prints an event for programs on standard error, because standard output belongs to the command under the lock.
+    /// Prints an event for programs on standard error, because standard output belongs to the
+    /// command under the lock.
     pub(crate) fn event(self, event: &str, mut value: Value) {
         if self.json {
             value["event"] = json!(event);

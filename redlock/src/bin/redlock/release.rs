@@ -88,7 +88,8 @@ impl Release<'_> {
         }
     }
 
-    /// Returns for each node whether it has a lock that the first inspection saw, and can delete it.
+    /// Returns for each node whether it has a lock that the first inspection saw, and can delete
+    /// it.
     fn left(&self) -> Vec<bool> {
         let was_seen = |state: &NodeState| self.nodes.iter().any(|node| node.had(state));
         let nodes = self.nodes.iter().zip(&self.last.nodes);

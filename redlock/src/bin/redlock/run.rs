@@ -30,8 +30,8 @@ use crate::status::{Exit, OK};
 
 /// The default of `--remember-tokens`.
 const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
-/// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
-/// expires with the ttl.
+/// Longest wait for releases after the command has ended, so that a node that is down does not
+/// delay the exit. Its key expires with the ttl.
 const CLOSING: Duration = Duration::from_millis(500);
 /// Longest wait for the eviction policies of the nodes.
 const POLICIES: Duration = Duration::from_secs(1);
@@ -176,7 +176,8 @@ async fn warn_of_sentinels(redlock: &Redlock, output: Output) -> Infallible {
     }
 }
 
-/// Names the nodes that evict keys, if that can explain a lost lock, or can end `--at-least` unnoticed.
+/// Names the nodes that evict keys, if that can explain a lost lock, or can end `--at-least`
+/// unnoticed.
 async fn warn_of_eviction(
     redlock: &Redlock,
     options: &Run,

@@ -8,7 +8,8 @@ use crate::protocol::resource::{FULL, SHARED, owner_of};
 use crate::round::Verdict;
 
 impl Attempt<'_> {
-    /// Returns the error of a failed round: contended or unavailable, by what made the quorum impossible.
+    /// Returns the error of a failed round: contended or unavailable, by what made the quorum
+    /// impossible.
     pub(super) fn explain(&self, verdict: &Verdict) -> LockError {
         let held = || verdict.held();
         if held().next().is_none()

@@ -100,8 +100,8 @@ impl Trial<'_> {
         }
     }
 
-    /// Reads many keys of each whole cluster, and chooses one for the trial whose shard works. Returns the failures, each with
-    /// the number of its node.
+    /// Reads many keys of each whole cluster, and chooses one for the trial whose shard works.
+    /// Returns the failures, each with the number of its node.
     async fn avoid_failed_shards(&mut self) -> Vec<(usize, NodeFailure)> {
         let nodes = &self.shared.nodes;
         let is_cluster = |node| {
@@ -123,7 +123,8 @@ impl Trial<'_> {
         let sample = || join_all((0..SAMPLES).map(|_| read(random_claim(self.shared))));
         let mut samples = sample().await;
         if samples.iter().any(|(_, failures)| !failures.is_empty()) {
-            // The first calls to a shard load the script, and one late response may be a pause of the client.
+            // The first calls to a shard load the script, and one late response may be a pause of
+            // the client.
             samples = sample().await;
         }
         if let Some((claim, _)) = samples.iter().find(|(_, failures)| failures.is_empty()) {
@@ -135,7 +136,8 @@ impl Trial<'_> {
             .collect()
     }
 
-    /// Fails each node that is the same as another one. Connections notice that by themselves if all nodes have a run id.
+    /// Fails each node that is the same as another one. Connections notice that by themselves if
+    /// all nodes have a run id.
     async fn find_twins(&mut self, reports: &[Report]) {
         let works = |node: &usize| matches!(self.outcomes[*node], TrialResult::Locked);
         let suspects: Vec<_> = (0..reports.len()).filter(works).collect();

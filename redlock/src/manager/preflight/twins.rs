@@ -10,7 +10,8 @@ use crate::protocol::resource::Claim;
 use crate::round::Until;
 use crate::shared::Shared;
 
-/// Lets each of the `suspects` set `keys` to a value of its own, for `ttl`. Returns those that then show the value of another one.
+/// Lets each of the `suspects` set `keys` to a value of its own, for `ttl`. Returns those that then
+/// show the value of another one.
 pub(super) async fn find(
     shared: &Shared,
     keys: &Arc<[String]>,

@@ -35,7 +35,8 @@ impl<S: Session + 'static> Attempts<S> {
     }
 
     /// Makes one attempt, which tells the server `max_ttl`. Returns its connection, or that of the
-    /// slow attempt or of `spares` if that comes up first. After `limit`, the error names the slowest step.
+    /// slow attempt or of `spares` if that comes up first. After `limit`, the error names the
+    /// slowest step.
     pub(super) async fn connect(
         &mut self,
         spares: &mut Spares<S>,

@@ -28,7 +28,8 @@ pub(super) struct Slots {
     pub(super) most: usize,
 }
 
-/// Counts a request until it is dropped. An atomic counter is cheaper than a semaphore, which locks a mutex.
+/// Counts a request until it is dropped. An atomic counter is cheaper than a semaphore, which locks
+/// a mutex.
 pub(super) struct Slot(Arc<AtomicUsize>);
 
 impl Backlog {

@@ -46,8 +46,8 @@ pub(super) struct Exchange<'a, S: Session> {
     next_info: Instant,
     replay: Replay,
     postponed: Postponed,
-    /// When a rejected call last made this connection check the floor's keys again. `None` if it has never used them, or no call
-    /// was rejected.
+    /// When a rejected call last made this connection check the floor's keys again. `None` if it
+    /// has never used them, or no call was rejected.
     floor_rechecked_at: Option<Instant>,
     /// What the Sentinels say of the server, if they have named it.
     primary: Option<Primary>,
@@ -78,9 +78,11 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         }
     }
 
-    /// Runs until the connection breaks. `Ok` when every handle is dropped and nothing is left to do.
+    /// Runs until the connection breaks. `Ok` when every handle is dropped and nothing is left to
+    /// do.
     ///
-    /// If the future is dropped, [`into_requests`](Self::into_requests) still returns every request.
+    /// If the future is dropped, [`into_requests`](Self::into_requests) still returns every
+    /// request.
     pub(super) async fn run(&mut self) -> Result<(), NodeError> {
         let limits = self.session.limits();
         let mut check = pin!(sleep_until(self.next_info));
@@ -174,14 +176,17 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         (!self.open.is_empty() && !self.state.is_cluster).then_some(self.last_response)
     }
 
-    /// Gives other requests a moment to arrive, so that they share the call of `first`. Returns `first` again.
+    /// Gives other requests a moment to arrive, so that they share the call of `first`. Returns
+    /// `first` again.
     ///
-    /// The moment is one turn of the runtime, never a wait for a response. An idle connection sends at once.
+    /// The moment is one turn of the runtime, never a wait for a response. An idle connection sends
+    /// at once.
     async fn gather(&mut self, first: Option<Pending>) -> Option<Pending> {
         if self.open.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
             return first;
         }
-        // Keep the request in the inbox meanwhile, so that it is not lost if the worker gives up this connection.
+        // Keep the request in the inbox meanwhile, so that it is not lost if the worker gives up
+        // this connection.
         self.inbox.put_back([first?]);
         tokio::task::yield_now().await;
         self.inbox.ready()

@@ -8,13 +8,15 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use super::Pending;
 use crate::error::NodeError;
 
-/// Most releases that are kept for an unreachable node. Beyond this limit, keys expire with their ttl.
+/// Most releases that are kept for an unreachable node. Beyond this limit, keys expire with their
+/// ttl.
 const UNDELIVERED: usize = 16 * 1024;
 
 /// The requests to one node, in order.
 pub(super) struct Inbox {
     requests: UnboundedReceiver<Pending>,
-    /// Requests that were taken from the channel, and must be sent or sent again. They go before the others.
+    /// Requests that were taken from the channel, and must be sent or sent again. They go before
+    /// the others.
     first: VecDeque<Pending>,
 }
 

@@ -14,7 +14,8 @@ use crate::protocol::resource::shorten;
 /// A request to a node, without a response yet.
 pub(crate) struct Pending {
     pub(crate) request: Request,
-    /// `None` if no caller waits: for requests of the worker, and for releases that are sent again after an error.
+    /// `None` if no caller waits: for requests of the worker, and for releases that are sent again
+    /// after an error.
     responder: Option<Responder>,
     /// For a release that has failed: when its keys have expired at the latest.
     expires: Option<Instant>,
@@ -69,7 +70,8 @@ impl Pending {
     /// Responds to the caller, if one still waits.
     pub(super) fn respond(&mut self, response: Response) {
         if let Some(responder) = self.responder.take() {
-            // The node may have applied the first try of a retry, so the caller must clean up after any error.
+            // The node may have applied the first try of a retry, so the caller must clean up after
+            // any error.
             let is_retry = self.is_retry();
             responder.send(response.map_err(|it| if is_retry { it.into_sent() } else { it }));
         }
@@ -115,8 +117,8 @@ impl Pending {
         Some(self)
     }
 
-    /// Adds the keys of the request to `error`, if the user may not use one of them. Most servers do
-    /// not name it.
+    /// Adds the keys of the request to `error`, if the user may not use one of them. Most servers
+    /// do not name it.
     fn naming_keys(&self, error: &NodeError) -> NodeError {
         let key = self.request.lock_keys().first();
         let Some(key) = key.filter(|_| error.is_about_keys()) else {
@@ -142,13 +144,14 @@ impl Pending {
         self.responder.is_some()
     }
 
-    /// Whether the request may be sent again, because its connection was closed. Only once: it may be the cause.
+    /// Whether the request may be sent again, because its connection was closed. Only once: it may
+    /// be the cause.
     pub(super) fn can_retry(&self) -> bool {
         self.has_caller() && !self.is_retry()
     }
 
-    /// Returns what to send if the request may have run, but has no response that counts. An acquire may have been applied
-    /// already, so its release goes before it.
+    /// Returns what to send if the request may have run, but has no response that counts. An
+    /// acquire may have been applied already, so its release goes before it.
     pub(super) fn again(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
         self.note_try();
         let release = match &self.request {

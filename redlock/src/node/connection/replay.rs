@@ -1,5 +1,6 @@
-//! Requests that found no script on the server, or whose shared call was rejected for one of its keys, and the requests
-//! of all later calls. They are sent again once the open calls have their responses and the script is loaded.
+//! Requests that found no script on the server, or whose shared call was rejected for one of its
+//! keys, and the requests of all later calls. They are sent again once the open calls have their
+//! responses and the script is loaded.
 
 use super::Pending;
 use crate::error::{Cause, NodeError};

@@ -3,9 +3,9 @@
 //! A spare connection replaces a silent one only if it comes up while the silence lasts. A node
 //! that is slow or hung responds on the old connection first, and so keeps it.
 //!
-//! At most two attempts run at a time, because each takes one of the server's `maxclients`. The older
-//! attempt continues, in case connecting is slow. The newer one is replaced, in case it began during
-//! an outage that is over.
+//! At most two attempts run at a time, because each takes one of the server's `maxclients`. The
+//! older attempt continues, in case connecting is slow. The newer one is replaced, in case it began
+//! during an outage that is over.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,8 +100,8 @@ impl<S: Session + 'static> Spares<S> {
     }
 
     /// Whether a renewal may have a spare before the pause is over. That finds the end of a network
-    /// outage sooner. But if an attempt has logged in, the network works and the server is busy. And
-    /// an attempt on a cluster connects to every shard.
+    /// outage sooner. But if an attempt has logged in, the network works and the server is busy.
+    /// And an attempt on a cluster connects to every shard.
     fn is_haste_useful(&self) -> bool {
         let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstResponse;
         !self.state.is_cluster && !self.running.iter().any(has_logged_in)

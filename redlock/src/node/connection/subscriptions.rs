@@ -76,8 +76,9 @@ impl Subscriptions {
             .collect()
     }
 
-    /// Whether the server counts this connection as a subscriber of `keys` only because of waiters for exactly these
-    /// keys. A waiter for more keys counts like another process, because leases on `keys` cannot be handed over to it.
+    /// Whether the server counts this connection as a subscriber of `keys` only because of waiters
+    /// for exactly these keys. A waiter for more keys counts like another process, because leases
+    /// on `keys` cannot be handed over to it.
     pub(super) fn counts_itself(&self, keys: &[String]) -> bool {
         let active = || keys.iter().filter(|key| self.active.contains(*key));
         let subscribers = || active().filter_map(|key| self.by_key.get(key)).flatten();

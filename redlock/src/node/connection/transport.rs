@@ -25,7 +25,8 @@ pub(crate) struct Transport<S> {
     pub(crate) clock: Clock,
     /// Randomness for the pauses between attempts to connect.
     pub(crate) rng: Arc<Rng>,
-    /// Whether the node is a whole cluster. It sends no release notices, and its restarts go unnoticed.
+    /// Whether the node is a whole cluster. It sends no release notices, and its restarts go
+    /// unnoticed.
     pub(crate) is_cluster: bool,
 }
 
@@ -62,7 +63,8 @@ pub(crate) trait Session: Send {
     /// The response to a call, before it is decoded.
     type RawResponse: Send;
 
-    /// Loads the script, tells the client's `max_ttl` and reads `INFO`. `None` if the user may not run it.
+    /// Loads the script, tells the client's `max_ttl` and reads `INFO`. `None` if the user may not
+    /// run it.
     fn introduce(
         &mut self,
         max_ttl: Option<Duration>,
@@ -84,13 +86,14 @@ pub(crate) trait Session: Send {
         true
     }
 
-    /// Returns why calls leave out the server's floor, if the last [`introduce`](Self::introduce) has found that they must.
+    /// Returns why calls leave out the server's floor, if the last [`introduce`](Self::introduce)
+    /// has found that they must.
     fn without_floor(&self) -> Option<LongCounters> {
         None
     }
 
-    /// Sends `requests` as one call when the returned future is first polled. With the client's `time` of day, the call
-    /// raises the high-water mark and makes short counters.
+    /// Sends `requests` as one call when the returned future is first polled. With the client's
+    /// `time` of day, the call raises the high-water mark and makes short counters.
     fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Self::RawResponse>;
 
     /// Reads the response to `requests`: one reply each, in their order.
@@ -104,8 +107,8 @@ pub(crate) trait Session: Send {
 
     fn limits(&self) -> CallLimits;
 
-    /// Makes the end of the connection discard the requests that are not delivered yet. Otherwise an
-    /// acquire could still arrive, after its release on the next connection.
+    /// Makes the end of the connection discard the requests that are not delivered yet. Otherwise
+    /// an acquire could still arrive, after its release on the next connection.
     fn discard_undelivered(&mut self) {}
 }
 
@@ -117,7 +120,8 @@ pub(crate) enum CallError {
     UnknownScript,
     /// The server rejected the call.
     Rejected(NodeError),
-    /// A shard of a cluster has not responded in time, and may still run the call. Or it does not serve the call's slot.
+    /// A shard of a cluster has not responded in time, and may still run the call. Or it does not
+    /// serve the call's slot.
     Silent(NodeError),
     /// The connection is broken.
     Broken(NodeError),

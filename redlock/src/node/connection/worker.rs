@@ -19,7 +19,8 @@ use crate::node::ConnectionState;
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
-/// The task that owns a node's connection. It connects, and connects again when the connection breaks.
+/// The task that owns a node's connection. It connects, and connects again when the connection
+/// breaks.
 pub(super) struct Worker<S> {
     transport: Arc<Transport<S>>,
     attempts: Attempts<S>,

@@ -16,8 +16,8 @@ use crate::protocol::resource::MAX_TTL_KEY;
 const ARGUMENTS: usize = 5;
 const BYTES: usize = 192;
 
-/// The letters of the plan: the terms of the request follow, they are the last ones that were given, or they
-/// are [`Terms::RELEASE`].
+/// The letters of the plan: the terms of the request follow, they are the last ones that were
+/// given, or they are [`Terms::RELEASE`].
 const NEW_TERMS: u8 = b't';
 const SAME_TERMS: u8 = b's';
 const RELEASE: u8 = b'r';
@@ -46,7 +46,8 @@ impl fmt::Display for Floor {
     }
 }
 
-/// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request needs it.
+/// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request
+/// needs it.
 pub(super) fn call(requests: &[Pending], floor: Floor) -> Cmd {
     let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);

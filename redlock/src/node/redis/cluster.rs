@@ -1,4 +1,5 @@
-//! Sends commands to a whole cluster, so that the trouble of one shard stays within the calls to that shard.
+//! Sends commands to a whole cluster, so that the trouble of one shard stays within the calls to
+//! that shard.
 
 use redis::aio::ConnectionLike;
 use redis::{Arg, Cmd, RedisError, RedisResult, Value};
@@ -11,8 +12,8 @@ use crate::protocol::fencing::hash_tag;
 /// The number of slots of a cluster.
 pub(super) const SLOTS: u16 = 16_384;
 
-/// Sends `command` through a caller's client for a cluster. Retries it only after errors which prove that it has
-/// not run: its slot has moved, or the shard lacks the script.
+/// Sends `command` through a caller's client for a cluster. Retries it only after errors which
+/// prove that it has not run: its slot has moved, or the shard lacks the script.
 pub(super) async fn send(
     mut cluster: impl ConnectionLike,
     command: Cmd,
@@ -25,7 +26,8 @@ pub(super) async fn send(
     }
     let is_down = code(&response) == Some("CLUSTERDOWN");
     response.map_err(|error| match call_error(&error, &command) {
-        // The server may have left the cluster, and the caller's client does not reload the slots then. A spare connection does.
+        // The server may have left the cluster, and the caller's client does not reload the slots
+        // then. A spare connection does.
         CallError::Rejected(failure) if is_down => CallError::Silent(failure),
         other => other,
     })
@@ -83,7 +85,8 @@ fn slot(key: &str) -> u16 {
     crc % SLOTS
 }
 
-/// Prefers `EVAL`, because a caller's client sends `SCRIPT LOAD` to every server, and waits for all of them.
+/// Prefers `EVAL`, because a caller's client sends `SCRIPT LOAD` to every server, and waits for all
+/// of them.
 async fn load_and_retry(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
     match ask(cluster, &script::with_source(command)).await {
         Err(error) if errors::node_error(&error, None, true).is_lasting() => {

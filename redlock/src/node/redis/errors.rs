@@ -7,7 +7,8 @@ use super::url::without_secret;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, Step};
 
-/// Classifies the error of a whole call. After `MOVED`, a connection that `routes` finds the right server next time.
+/// Classifies the error of a whole call. After `MOVED`, a connection that `routes` finds the right
+/// server next time.
 pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
     let failure = node_error(error, None, routes);
     match error.code() {
@@ -19,7 +20,8 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
     }
 }
 
-/// Classifies the error of a call to a cluster. A timeout or a missing script concerns one shard only.
+/// Classifies the error of a call to a cluster. A timeout or a missing script concerns one shard
+/// only.
 pub(super) fn cluster_error(error: &RedisError) -> CallError {
     match call_error(error, true) {
         CallError::Broken(failure) if error.is_timeout() => CallError::Silent(failure),
@@ -158,7 +160,8 @@ fn cause_of_code(code: &str) -> Option<Cause> {
     }
 }
 
-/// What is missing when a server rejects every use of a command: the user's permission, or the command itself.
+/// What is missing when a server rejects every use of a command: the user's permission, or the
+/// command itself.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Missing {
     Permission,
@@ -204,8 +207,8 @@ pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider";
 pub(super) const INSTALL_PROVIDER: &str = "call `install_default()` of your provider first, or \
     enable the feature `tls` of the crate `redlock`";
 
-/// Words in errors of TLS that only a change of settings ends, each with its advice. The redis crate
-/// passes on some of these errors as text only.
+/// Words in errors of TLS that only a change of settings ends, each with its advice. The redis
+/// crate passes on some of these errors as text only.
 const LASTING: [(&str, &str); 9] = [
     ("CaUsedAsEndEntity", MAKE_CERTIFICATE),
     ("UnsupportedCertVersion", MAKE_CERTIFICATE),
@@ -255,7 +258,8 @@ pub(super) fn explain_connecting(
 #[cfg(feature = "cluster")]
 const NO_CLUSTER: [&str; 2] = ["cluster support disabled", "unknown command"];
 
-/// Converts the error with which a `host` of a cluster has rejected the connection, or the question for its slots.
+/// Converts the error with which a `host` of a cluster has rejected the connection, or the question
+/// for its slots.
 #[cfg(feature = "cluster")]
 pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
     if error.kind() == ErrorKind::AuthenticationFailed {

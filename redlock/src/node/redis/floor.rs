@@ -7,9 +7,11 @@ use crate::error::Cause;
 use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCounters;
 
-/// Tries the keys of the floor with `send`. Returns why the connection must do without them, if it must.
+/// Tries the keys of the floor with `send`. Returns why the connection must do without them, if it
+/// must.
 ///
-/// A client that does not see the floor relies on its clock. So a failure that passes, such as `BUSY`, leaves the floor in use.
+/// A client that does not see the floor relies on its clock. So a failure that passes, such as
+/// `BUSY`, leaves the floor in use.
 pub(super) fn check(
     send: &dyn Fn(Cmd) -> Call<Value>,
 ) -> impl Future<Output = Option<LongCounters>> + Send + use<> {

@@ -1,4 +1,5 @@
-//! What the URLs with several hosts have in common: the addresses that their hosts name, and one error for all of them.
+//! What the URLs with several hosts have in common: the addresses that their hosts name, and one
+//! error for all of them.
 
 use std::fmt;
 
@@ -55,7 +56,8 @@ impl Failure {
     }
 }
 
-/// Returns one error for `failures`. It is lasting if most of them are, so one hung host does not hide a wrong password.
+/// Returns one error for `failures`. It is lasting if most of them are, so one hung host does not
+/// hide a wrong password.
 pub(super) fn combined(failures: &[Failure]) -> NodeError {
     let detail = join_failures(failures.iter().map(|it| &it.line));
     let errors = || failures.iter().map(|it| &it.error);

@@ -126,7 +126,8 @@ fn unexpected(value: &Value) -> NodeError {
     )
 }
 
-/// Decodes `INFO` and the longest `max_ttl` of other clients. `None` if the user may not run `INFO`.
+/// Decodes `INFO` and the longest `max_ttl` of other clients. `None` if the user may not run
+/// `INFO`.
 pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
     let (info, max_ttl) = match value {
         Value::Nil => return Ok(None),

@@ -1,10 +1,13 @@
-//! Follows the primary that the Sentinels of a `redis+sentinel://` URL name. safety.md has the rules and their proof.
+//! Follows the primary that the Sentinels of a `redis+sentinel://` URL name. safety.md has the
+//! rules and their proof.
 //!
-//! A task for each Sentinel keeps [asking](question), and puts the latest response on a [board]. Each new connection
-//! [chooses its server](discovery) from the board. A [follower] then tells the connection whether the Sentinels still
-//! confirm that server. Both count the responses with a [tally].
+//! A task for each Sentinel keeps [asking](question), and puts the latest response on a [board].
+//! Each new connection [chooses its server](discovery) from the board. A [follower] then tells the
+//! connection whether the Sentinels still confirm that server. Both count the responses with a
+//! [tally].
 //!
-//! The redis crate has a client for Sentinels. But it takes the word of one Sentinel, and asks only when it connects.
+//! The redis crate has a client for Sentinels. But it takes the word of one Sentinel, and asks only
+//! when it connects.
 
 mod board;
 mod discovery;
@@ -28,7 +31,8 @@ use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::connection::{Progress, Step};
 
-/// The Sentinels of one node. They are asked from the first connection on, until this value is dropped.
+/// The Sentinels of one node. They are asked from the first connection on, until this value is
+/// dropped.
 pub(super) struct Sentinels {
     board: Arc<Board>,
     tasks: OnceLock<Vec<AbortHandle>>,

@@ -28,7 +28,8 @@ const CHANNEL: &str = "redlock:released:";
 
 /// Most calls without a response. Beyond this limit, requests wait and then share a call.
 const CALLS: usize = 128;
-/// Most lock keys in one call. A node runs one script at a time, and this many keys take it less than a millisecond.
+/// Most lock keys in one call. A node runs one script at a time, and this many keys take it less
+/// than a millisecond.
 const KEYS: usize = 256;
 
 /// One connection to a server, or to a whole cluster.
@@ -46,7 +47,8 @@ pub(super) struct RedisSession {
     missing_permission: Option<NodeError>,
     without_floor: Option<LongCounters>,
     primary: Option<Primary>,
-    /// The task that owns the socket, and the one that follows the Sentinels. Both end when the session is dropped.
+    /// The task that owns the socket, and the one that follows the Sentinels. Both end when the
+    /// session is dropped.
     #[cfg_attr(
         not(feature = "sentinel"),
         expect(dead_code, reason = "it is only dropped")
@@ -132,7 +134,8 @@ impl RedisSession {
         }
     }
 
-    /// Notes that Sentinels have named the server. The task `following` keeps the standing of `primary` up to date.
+    /// Notes that Sentinels have named the server. The task `following` keeps the standing of
+    /// `primary` up to date.
     #[cfg(feature = "sentinel")]
     pub(super) fn follow(
         &mut self,
@@ -162,7 +165,8 @@ impl RedisSession {
     }
 }
 
-/// Turns off the client's timeouts: after a request was given up, the order on the node would be unknown.
+/// Turns off the client's timeouts: after a request was given up, the order on the node would be
+/// unknown.
 pub(super) fn config() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(None)

@@ -24,8 +24,8 @@ use crate::background;
 use crate::error::ConfigError;
 use crate::node::UNVERIFIED;
 
-/// The authorities of the system, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. Reading them takes
-/// milliseconds, so it is done once.
+/// The authorities of the system, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. Reading them
+/// takes milliseconds, so it is done once.
 static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

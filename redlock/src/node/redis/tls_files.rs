@@ -20,7 +20,8 @@ impl TlsFiles {
         self.cacert.is_none() && self.cert.is_none() && self.key.is_none()
     }
 
-    /// Returns the present content of the files. A part whose file cannot be read is that of `last`.
+    /// Returns the present content of the files. A part whose file cannot be read is that of
+    /// `last`.
     pub(super) fn read(&self, last: &TlsCertificates) -> TlsCertificates {
         let client = last.client_tls.as_ref().map(|last| ClientTlsConfig {
             client_cert: read_or(self.cert.as_deref(), &last.client_cert),

@@ -62,7 +62,8 @@ pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     Ok(ServerUrl { info, warning })
 }
 
-/// Shows our form of a `url` that cannot be read, if other clients write Sentinels, a cluster or a list in this way.
+/// Shows our form of a `url` that cannot be read, if other clients write Sentinels, a cluster or a
+/// list in this way.
 fn in_our_form(url: &str) -> Option<String> {
     let scheme = scheme(url)?.to_ascii_lowercase();
     let (_, parameters) = url.split_once('?').unwrap_or_default();
@@ -241,7 +242,8 @@ mod tests {
         assert!(rejection("ftp://10.0.0.1").contains("unknown scheme `ftp`"));
     }
 
-    /// Every character that can stand in a password, at every place, with and without user and host.
+    /// Every character that can stand in a password, at every place, with and without user and
+    /// host.
     #[test]
     fn no_part_of_a_password_is_shown_however_the_url_is_spelled() {
         let marks = "/?#@%:,;=&+ []\\\"'<>{}|^`$!*()~ä\t";

@@ -1,7 +1,7 @@
 //! Sends each call to the shard of its keys, for a `redis+cluster://` URL.
 //!
-//! The redis crate has a client for clusters. But it holds back all requests while it waits for a frozen host, and it does not
-//! reload the slots when a server has left the cluster.
+//! The redis crate has a client for clusters. But it holds back all requests while it waits for a
+//! frozen host, and it does not reload the slots when a server has left the cluster.
 
 mod host;
 mod slots;
@@ -28,13 +28,16 @@ use super::url::cluster::ClusterUrl;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, Progress, Step};
 
-/// How long a near primary may take to connect before the client goes on without it. Its calls then fail until it has connected.
+/// How long a near primary may take to connect before the client goes on without it. Its calls then
+/// fail until it has connected.
 const SLOW_PRIMARY: Duration = Duration::from_millis(250);
-/// How long the other hosts may take to tell the slots, after one host has rejected the client for good.
+/// How long the other hosts may take to tell the slots, after one host has rejected the client for
+/// good.
 const OTHER_HOSTS: Duration = Duration::from_secs(1);
 /// The least time between two reloads of the slots.
 const RELOAD_PAUSE: Duration = Duration::from_millis(250);
-/// A reload asks the next host after this time without success, and gives up after [`RELOAD_LIMIT`].
+/// A reload asks the next host after this time without success, and gives up after
+/// [`RELOAD_LIMIT`].
 const NEXT_HOST: Duration = Duration::from_millis(20);
 const RELOAD_LIMIT: Duration = Duration::from_secs(1);
 
@@ -113,8 +116,8 @@ async fn first_slots(seeds: &[Arc<Host>]) -> Result<(Arc<Host>, Slots), NodeErro
 }
 
 impl Router {
-    /// Succeeds if one primary is connected. Then waits for the others as long again as it has taken since `began`, and
-    /// [`SLOW_PRIMARY`] more.
+    /// Succeeds if one primary is connected. Then waits for the others as long again as it has
+    /// taken since `began`, and [`SLOW_PRIMARY`] more.
     async fn connect_to_primaries(
         &self,
         began: Instant,
@@ -156,7 +159,8 @@ impl Router {
         response?.map_err(|error| cluster::call_error(&error, &command))
     }
 
-    /// Retries the command once if it has not run, and its slot turns out to belong to another server.
+    /// Retries the command once if it has not run, and its slot turns out to belong to another
+    /// server.
     async fn send_to_shard(&self, slot: u16, command: &Cmd) -> Attempt {
         let first = self.owner(slot);
         let attempt = self.ask(&first, command).await;

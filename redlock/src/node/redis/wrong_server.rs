@@ -53,8 +53,9 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
     Err(NodeError::new(Cause::Protocol, detail).into_lasting())
 }
 
-/// Adds advice to a `failure` while connecting, if the server lacks a command that only a Sentinel usually lacks. A Sentinel
-/// rejects such a command even before the login, so its `INFO` may be out of reach.
+/// Adds advice to a `failure` while connecting, if the server lacks a command that only a Sentinel
+/// usually lacks. A Sentinel rejects such a command even before the login, so its `INFO` may be out
+/// of reach.
 pub(super) fn suspect_sentinel(failure: NodeError, address: &ConnectionAddr) -> NodeError {
     if errors::missing(&failure) != Some(errors::Missing::Command) {
         return failure;

@@ -53,7 +53,8 @@ impl Counters {
         }
     }
 
-    /// Begins a call at the node's time `now`. With the client's `time` of day, the call raises the high-water mark.
+    /// Begins a call at the node's time `now`. With the client's `time` of day, the call raises the
+    /// high-water mark.
     pub(super) fn begin(&mut self, now: Duration, time: Option<u64>) {
         self.call = Call { now, time };
         let Some(time) = time else { return };
@@ -79,7 +80,8 @@ impl Counters {
         (*expires > self.call.now).then_some(*token)
     }
 
-    /// Returns the top of `span` tokens that are above the floor and above `counter`, and at least `proposal`.
+    /// Returns the top of `span` tokens that are above the floor and above `counter`, and at least
+    /// `proposal`.
     pub(super) fn grant(
         &self,
         counter: &str,
@@ -95,7 +97,8 @@ impl Counters {
             .ok_or_else(|| NodeError::new(Cause::Protocol, "the fencing counter is used up"))
     }
 
-    /// Raises the high-water mark as the script does for a writer, which chooses a life before it has read the counters.
+    /// Raises the high-water mark as the script does for a writer, which chooses a life before it
+    /// has read the counters.
     pub(super) fn expect_grant(&mut self, proposal: FencingToken, span: u32) {
         if let Some(token) = granted(Some(self.floor()), proposal, span) {
             self.covers(token);
@@ -126,7 +129,8 @@ impl Counters {
         FencingToken::new(floor).unwrap_or(FencingToken::ZERO)
     }
 
-    /// Whether the call may keep `token` in a short counter. Raises the high-water mark to a token that is near.
+    /// Whether the call may keep `token` in a short counter. Raises the high-water mark to a token
+    /// that is near.
     fn covers(&mut self, token: FencingToken) -> bool {
         let Some(time) = self.call.time else {
             return false;

@@ -52,7 +52,8 @@ impl SimNetwork {
         self
     }
 
-    /// Sets the probability that a request is lost. One is a partition in that direction. Default: zero.
+    /// Sets the probability that a request is lost. One is a partition in that direction. Default:
+    /// zero.
     pub fn request_loss(mut self, probability: f64) -> Self {
         self.request_loss = probability;
         self

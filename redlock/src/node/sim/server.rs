@@ -221,7 +221,8 @@ impl Server {
         now
     }
 
-    /// Records a client's `max_ttl`, unless a longer one is there. Returns the one that was there before.
+    /// Records a client's `max_ttl`, unless a longer one is there. Returns the one that was there
+    /// before.
     pub(super) fn tell(&mut self, max_ttl: Duration) -> Duration {
         let now = self.clock.now();
         let (longest, until) = self.max_ttl;
@@ -396,7 +397,8 @@ impl Server {
         }
     }
 
-    /// Publishes `value` for the release of `key`, which is a key of `claim`. Returns the number of subscribers.
+    /// Publishes `value` for the release of `key`, which is a key of `claim`. Returns the number of
+    /// subscribers.
     pub(super) fn publish(
         &mut self,
         own: Option<usize>,

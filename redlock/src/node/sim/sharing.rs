@@ -169,7 +169,8 @@ impl Server {
         Ok(Reply::Granted { token })
     }
 
-    /// Removes the reader from one lock, or lets it stay for a shorter time. Returns the number of subscribers.
+    /// Removes the reader from one lock, or lets it stay for a shorter time. Returns the number of
+    /// subscribers.
     fn leave(
         &mut self,
         reading: &Reading<'_>,
@@ -226,7 +227,8 @@ impl Server {
     }
 }
 
-/// Returns the remaining time of each reader in the value of a lock key that ends after `left`. `None` if a writer has set it.
+/// Returns the remaining time of each reader in the value of a lock key that ends after `left`.
+/// `None` if a writer has set it.
 fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
     let present = listed(value)?
         .into_iter()

@@ -44,7 +44,8 @@ async fn a_short_job_runs_once_on_three_hosts_that_start_at_the_same_moment() {
     }
 }
 
-/// Two hosts get one node each, and wait for the silent third one until `--wait` is over. Then the other host gives up.
+/// Two hosts get one node each, and wait for the silent third one until `--wait` is over. Then the
+/// other host gives up.
 #[tokio::test]
 async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
     let servers = RedisServer::fleet(3).await.unwrap();

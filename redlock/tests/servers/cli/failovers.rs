@@ -77,7 +77,8 @@ async fn a_waiting_run_survives_a_cluster_failover_and_gets_the_lock() {
     standby.takes_over(&replica).await;
 }
 
-/// The old primary keeps its connections, and responds with `MOVED` until the address leads to the new one.
+/// The old primary keeps its connections, and responds with `MOVED` until the address leads to the
+/// new one.
 #[tokio::test]
 async fn a_waiting_run_survives_the_failover_of_a_single_shard_behind_a_proxy() {
     let mut cluster = RedisCluster::of_one_shard().await.unwrap();

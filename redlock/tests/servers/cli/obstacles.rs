@@ -10,7 +10,8 @@ use crate::support::{command, lock_keys};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_redlock");
 
-/// Runs the command with `line`, in which `REDLOCK` stands for a nested `redlock run`. Returns its standard error.
+/// Runs the command with `line`, in which `REDLOCK` stands for a nested `redlock run`. Returns its
+/// standard error.
 async fn said(servers: &[RedisServer], line: &str, status: i32) -> String {
     let words = line.split(' ').flat_map(|word| match word {
         "REDLOCK" => vec![PROGRAM, "run"],

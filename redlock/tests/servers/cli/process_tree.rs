@@ -10,7 +10,8 @@ async fn losing_the_lock_kills_every_descendant_process_of_the_job() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let pids = notes.quoted("pids");
-    // A child, a grandchild whose parent has ended, a process in another session, and one that ignores SIGTERM.
+    // A child, a grandchild whose parent has ended, a process in another session, and one that
+    // ignores SIGTERM.
     let work = format!(
         "echo $$ >> {pids}; sleep 300 & echo $! >> {pids}; (sh -c 'sleep 300 & echo $! >> \"{0}\"'); \
          (setsid sh -c 'echo $$ >> \"{0}\"; exec sleep 300' &); (trap '' TERM; sh -c 'echo $$ >> \"{0}\"; sleep 300') & wait",

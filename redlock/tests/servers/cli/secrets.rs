@@ -13,7 +13,8 @@ const PREFLIGHT: [&str; 5] = [
     "5s",
 ];
 
-/// The answer of such a server is "unknown command 'HELLO', with args beginning with", followed by the password.
+/// The answer of such a server is "unknown command 'HELLO', with args beginning with", followed by
+/// the password.
 #[tokio::test]
 async fn a_password_that_the_server_echoes_in_an_error_is_not_printed() {
     let builder = RedisServer::builder()

@@ -110,7 +110,8 @@ async fn the_job_gets_the_default_sigpipe_action_although_the_caller_ignores_it(
 async fn sigtstp_stops_run_and_its_job_and_sigcont_resumes_both() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
-    // The work is one long command. A shell that is stopped while it starts a short command does not appear as stopped.
+    // The work is one long command. A shell that is stopped while it starts a short command does
+    // not appear as stopped.
     let work = format!("echo $$ > {}; exec sleep 300", notes.quoted("pid"));
     let child = script(&servers, &["--ttl", "60s", "--max-ttl", "60s"], &work)
         .spawn()

@@ -1,4 +1,5 @@
-//! An error names the holder of a lock and the time to try again, so that a service can answer with 409 or 503.
+//! An error names the holder of a lock and the time to try again, so that a service can answer with
+//! 409 or 503.
 
 use redlock::{LockError, RestartGuard};
 use testkit::RedisServer;

@@ -5,8 +5,8 @@ use testkit::{PATIENCE, RedisServer, Restart};
 
 use crate::support::{LONG_TTL, SECOND, command, connected, long_lived};
 
-/// If half of the nodes lose the key, renewal continues. If one more loses it, no quorum holds it, and the lease is
-/// lost at once.
+/// If half of the nodes lose the key, renewal continues. If one more loses it, no quorum holds it,
+/// and the lease is lost at once.
 #[tokio::test]
 async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
     let servers = RedisServer::fleet(5).await.unwrap();

@@ -23,7 +23,8 @@ const TURNS: usize = 5;
 const NODES: &str = "TEST_ANY_NODES";
 const FOLDER: &str = "TEST_ANY_FOLDER";
 
-/// Takes turns until all tasks of all processes have had theirs. A holder has a folder with its name.
+/// Takes turns until all tasks of all processes have had theirs. A holder has a folder with its
+/// name.
 async fn take_turns(redlock: &Redlock, folder: &Path, task: usize) {
     let served = || fs::read_dir(folder.join("served")).unwrap().count();
     let mut turns = 0;

@@ -12,8 +12,8 @@ use crate::support::{
 const ACQUISITIONS: usize = 1_400;
 const HANDLES: usize = 4;
 
-/// Two lock managers take turns. Every `turn` acquisitions, two other nodes hang. Before that, `prepare` gets the last
-/// token and a node that keeps running.
+/// Two lock managers take turns. Every `turn` acquisitions, two other nodes hang. Before that,
+/// `prepare` gets the last token and a node that keeps running.
 async fn tokens_under_rotation(
     servers: &[RedisServer],
     turn: usize,
@@ -74,8 +74,8 @@ async fn tokens_grow_while_a_rotating_pair_of_nodes_hangs() {
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
 
-/// First all counters are years ahead of the clock and of each other. Then, again and again, one node's counter is
-/// raised far above the others, and this node hangs for the next manager.
+/// First all counters are years ahead of the clock and of each other. Then, again and again, one
+/// node's counter is raised far above the others, and this node hangs for the next manager.
 #[tokio::test]
 async fn fencing_tokens_grow_even_when_the_nodes_counters_are_far_apart() {
     let servers = RedisServer::fleet(5).await.unwrap();
@@ -98,7 +98,8 @@ async fn fencing_tokens_grow_even_when_the_nodes_counters_are_far_apart() {
     );
 }
 
-/// Without the write-back of the largest token, a quorum without the node that granted it would go backwards.
+/// Without the write-back of the largest token, a quorum without the node that granted it would go
+/// backwards.
 #[tokio::test]
 async fn fencing_tokens_keep_growing_after_the_node_with_the_highest_counter_dies() {
     let servers = RedisServer::fleet(3).await.unwrap();
@@ -297,7 +298,8 @@ async fn differing_fencing_counters_cost_no_extra_command_after_their_write_back
         &["SET", "redlock:fence:{job}", "5000000000000000"],
     )
     .await;
-    // If the node with the large counter answers last, its token is not needed, and is not written back.
+    // If the node with the large counter answers last, its token is not needed, and is not written
+    // back.
     testkit::eventually(|| async {
         redlock.lock("job").await.unwrap().release().await.unwrap();
         assert!(redlock.close(PATIENCE).await);

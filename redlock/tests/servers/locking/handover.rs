@@ -1,4 +1,5 @@
-//! Leases that are handed from task to task without asking the nodes, and the moments in which this could go wrong.
+//! Leases that are handed from task to task without asking the nodes, and the moments in which this
+//! could go wrong.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

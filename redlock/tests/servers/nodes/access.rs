@@ -1,4 +1,5 @@
-//! Users, passwords and permissions, and the errors about them: they name each node, and show no secrets.
+//! Users, passwords and permissions, and the errors about them: they name each node, and show no
+//! secrets.
 
 use redlock::{Cause, LockError};
 use testkit::{PATIENCE, RedisServer};

@@ -1,4 +1,5 @@
-//! "Changing the nodes" in operating.md: each safe way keeps exclusion, and each unsafe one breaks it.
+//! "Changing the nodes" in operating.md: each safe way keeps exclusion, and each unsafe one breaks
+//! it.
 
 use std::time::Duration;
 

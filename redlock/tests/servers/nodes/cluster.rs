@@ -223,7 +223,8 @@ async fn a_cross_slot_lock_request_does_not_fail_other_requests_in_its_batch() {
     drop((before.unwrap(), after.unwrap()));
 }
 
-/// A cluster connection that holds back the acquire of the name `overtaken`, so that later commands pass it.
+/// A cluster connection that holds back the acquire of the name `overtaken`, so that later commands
+/// pass it.
 #[derive(Clone)]
 struct Reordering {
     cluster: ClusterConnection,

@@ -115,7 +115,8 @@ async fn a_reset_of_idle_connections_fails_no_lock_and_logs_no_warning() {
     }
 }
 
-/// If a node hangs for longer than its connection is kept, the client connects again when it runs again.
+/// If a node hangs for longer than its connection is kept, the client connects again when it runs
+/// again.
 #[tokio::test]
 async fn a_connection_that_stalls_is_given_up_and_replaced() {
     let servers = RedisServer::fleet(1).await.unwrap();

@@ -1,5 +1,5 @@
-//! Services that differ from a plain Redis server: clusters of one shard, and services that leave out fields or
-//! commands.
+//! Services that differ from a plain Redis server: clusters of one shard, and services that leave
+//! out fields or commands.
 
 use std::time::Instant;
 

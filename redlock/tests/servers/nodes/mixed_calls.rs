@@ -1,5 +1,5 @@
-//! One call with usual and unusual requests. The script takes the former in a loop of their own, and
-//! leaves their replies out.
+//! One call with usual and unusual requests. The script takes the former in a loop of their own,
+//! and leaves their replies out.
 
 use std::sync::Arc;
 

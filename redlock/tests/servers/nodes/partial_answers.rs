@@ -12,8 +12,8 @@ fn url(proxy: &Proxy) -> String {
     format!("redis://{}", proxy.addr())
 }
 
-/// Starts a proxy that cuts off one answer, and closes its connection. `cut` returns what is left of an answer, or `None`
-/// to let it pass. The flag is set after the cut.
+/// Starts a proxy that cuts off one answer, and closes its connection. `cut` returns what is left
+/// of an answer, or `None` to let it pass. The flag is set after the cut.
 async fn cutting(
     server: &RedisServer,
     cut: impl Fn(&[u8]) -> Option<Vec<u8>> + Clone + Send + 'static,
@@ -52,7 +52,8 @@ async fn locks_work_when_responses_arrive_in_small_fragments() {
     assert!(redlock.inspect("0").await.to_string().contains("free"));
 }
 
-/// The server sends half an answer and closes the connection. This counts as a lost connection, and the next one works.
+/// The server sends half an answer and closes the connection. This counts as a lost connection, and
+/// the next one works.
 #[tokio::test]
 async fn a_lock_request_succeeds_after_the_first_response_is_truncated() {
     let server = RedisServer::start().await.unwrap();

@@ -147,8 +147,8 @@ async fn one_server_under_two_urls_fails_locks_with_an_error_naming_both() {
     let servers = RedisServer::fleet(4).await.unwrap();
     let (url, port) = (servers[0].url(), servers[0].port());
     let alias = format!("redis://localhost:{port}");
-    // The other three servers would be a quorum of five. But two of the five names are one server, so no lock is
-    // granted.
+    // The other three servers would be a quorum of five. But two of the five names are one server,
+    // so no lock is granted.
     let redlock = Redlock::builder()
         .nodes(servers.iter().map(RedisServer::url).chain([alias.clone()]))
         .restart_guard(RestartGuard::Off)

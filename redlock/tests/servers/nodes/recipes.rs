@@ -46,7 +46,8 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
     guard.release().await.unwrap();
 }
 
-/// The application uses database 0. The locks use the database that operating.md names, and staging uses the next one.
+/// The application uses database 0. The locks use the database that operating.md names, and staging
+/// uses the next one.
 #[tokio::test]
 async fn a_separate_database_isolates_locks_from_flushdb_and_other_clients_max_ttl() {
     let page = Document::read("redlock/docs/operating.md");

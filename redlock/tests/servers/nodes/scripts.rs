@@ -1,4 +1,5 @@
-//! The scripts on a real server: after SCRIPT FLUSH they are loaded again, and requests stay in order.
+//! The scripts on a real server: after SCRIPT FLUSH they are loaded again, and requests stay in
+//! order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +48,8 @@ async fn scripts_flushed_under_load_leave_no_key() {
             let redlock = redlock.clone();
             tokio::spawn(async move {
                 for cycle in 0..400 {
-                    // About half of the requests are dropped early, so that releases follow at once.
+                    // About half of the requests are dropped early, so that releases follow at
+                    // once.
                     let request = redlock.try_lock(format!("{worker}:{cycle}"));
                     let patience = Duration::from_micros(50 * (cycle % 20));
                     let _ = tokio::time::timeout(patience, request.into_future()).await;
@@ -55,7 +57,8 @@ async fn scripts_flushed_under_load_leave_no_key() {
             })
         })
         .collect();
-    // Other clients load the script again in between. So a release may run although its acquire did not.
+    // Other clients load the script again in between. So a release may run although its acquire did
+    // not.
     while !workers.iter().all(|worker| worker.is_finished()) {
         for server in &servers {
             command(server, &["SCRIPT", "FLUSH"]).await;
@@ -155,7 +158,8 @@ type Content = &'static [&'static str];
 /// The floor and its high-water mark, and the word that says what a call does with them.
 type Floor = (&'static str, &'static str);
 
-/// Runs one request of the script on fresh keys. Returns the script's answer, and what the keys hold then.
+/// Runs one request of the script on fresh keys. Returns the script's answer, and what the keys
+/// hold then.
 async fn outcome_of(
     server: &RedisServer,
     contents: [Content; 2],
@@ -207,7 +211,8 @@ async fn the_fast_path_of_the_lock_script_gives_the_same_results_as_the_general_
         &["SET", "9007199254740991"],
         &["HSET", "a", "b"],
     ];
-    // The proposal is between the floor and the mark, at the floor, just above the mark, and far above it.
+    // The proposal is between the floor and the mark, at the floor, just above the mark, and far
+    // above it.
     let floors: [Floor; 6] = [
         ("1700000000000499 1700000000000500", ""),
         ("1700000000000499 1700000000000500", "-"),
@@ -216,8 +221,8 @@ async fn the_fast_path_of_the_lock_script_gives_the_same_results_as_the_general_
         ("1700000000000000 1700000000000499", "1700000000000000"),
         ("1600000000000000 1600000000000000", "1600000000000000"),
     ];
-    // The plan for the loop, the terms for the general path, and the words of the request. The loop takes only
-    // the letter `r` for a release, and does not know `01` as one key.
+    // The plan for the loop, the terms for the general path, and the words of the request. The loop
+    // takes only the letter `r` for a release, and does not know `01` as one key.
     let requests: [(&[&str], &str, &[&str]); 2] = [
         (
             &["t", "acquire 1 60000 1 3600000 0"],

@@ -13,7 +13,8 @@ use crate::support::tls::TlsServer;
 use crate::support::topologies::{SecureCluster, SecureSentinel};
 use crate::support::{SECOND, command, count_lost, lock_keys, millis, renewed, take_many};
 
-/// Checks two managers with the nodes of `add_nodes`. The restart guard is off, because `servers` are new.
+/// Checks two managers with the nodes of `add_nodes`. The restart guard is off, because `servers`
+/// are new.
 async fn works(servers: &[RedisServer], add_nodes: impl Fn(Builder) -> Builder) {
     let builder = || add_nodes(Redlock::builder()).restart_guard(RestartGuard::Off);
     let managers = [builder().build().unwrap(), builder().build().unwrap()];

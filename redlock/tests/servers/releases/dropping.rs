@@ -1,4 +1,5 @@
-//! Guards and futures that are dropped in difficult moments: outside of a runtime, or after its end.
+//! Guards and futures that are dropped in difficult moments: outside of a runtime, or after its
+//! end.
 
 use testkit::{PATIENCE, RedisServer};
 use tokio::runtime::Runtime;

@@ -10,7 +10,8 @@ use crate::support::{
     LONG_TTL, SECOND, lock_keys, long_lived, median, millis, over, seeded_rng, status,
 };
 
-/// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never their release.
+/// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never
+/// their release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_thousand_lock_cycles_on_five_nodes_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();

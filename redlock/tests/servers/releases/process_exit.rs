@@ -17,7 +17,8 @@ const PROGRAMS: usize = 50;
 const NODES: &str = "ENDING_NODES";
 const RESOURCE: &str = "ENDING_RESOURCE";
 
-/// Runs `program` as the main function of fifty processes, one after another. `test` is the calling test.
+/// Runs `program` as the main function of fifty processes, one after another. `test` is the calling
+/// test.
 fn leaves_no_key(test: &str, program: fn()) {
     if std::env::var_os(NODES).is_some() {
         program();

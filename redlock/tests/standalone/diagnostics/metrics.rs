@@ -40,7 +40,8 @@ async fn everything() {
         .await
         .unwrap();
     let guard = waiting.remove(0).await.unwrap().unwrap();
-    // The lease is renewed, healed on a node that has lost it, and then lost because no node has it.
+    // The lease is renewed, healed on a node that has lost it, and then lost because no node has
+    // it.
     tokio::time::sleep(SECOND).await;
     nodes[0].stop();
     nodes[0].start(false);

@@ -6,7 +6,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::support::simulated::{process, three_nodes};
 use crate::support::{SECOND, millis};
 
-/// The ttl and the node timeout of all clients, in milliseconds. So one attempt can outlast a lease.
+/// The ttl and the node timeout of all clients, in milliseconds. So one attempt can outlast a
+/// lease.
 const TTL: u64 = 3_000;
 
 fn latency(one_way: u64) -> SimNetwork {

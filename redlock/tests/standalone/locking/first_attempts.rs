@@ -1,4 +1,5 @@
-//! A task that finds its name unused asks at once. Tasks that arrive during this attempt wait behind it.
+//! A task that finds its name unused asks at once. Tasks that arrive during this attempt wait
+//! behind it.
 
 use futures_util::FutureExt as _;
 use tokio::time::{sleep, timeout};

@@ -117,7 +117,8 @@ async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
         .await
         .unwrap();
     let started = tokio::time::Instant::now();
-    // The remaining time is read later. So a task that waits for the end of the lease waits longer than this.
+    // The remaining time is read later. So a task that waits for the end of the lease waits longer
+    // than this.
     let left = forgotten.validity();
     let mut waiters = Vec::new();
     for _ in 0..3 {
@@ -201,7 +202,8 @@ async fn a_handed_over_lease_is_not_renewed_while_its_waiter_is_not_polled() {
     assert!(waiter.await.unwrap().fence() > token);
 }
 
-/// The task takes the lease after the time of its first renewal. A renewal may take longer than the lease lasts.
+/// The task takes the lease after the time of its first renewal. A renewal may take longer than the
+/// lease lasts.
 #[tokio::test(start_paused = true)]
 async fn a_handed_over_lease_is_renewed_although_its_waiter_is_polled_late() {
     let builder = Redlock::builder()

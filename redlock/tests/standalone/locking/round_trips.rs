@@ -1,4 +1,5 @@
-//! How many round trips a lock takes. The clock is paused, so only the simulated network takes time.
+//! How many round trips a lock takes. The clock is paused, so only the simulated network takes
+//! time.
 
 use std::time::Duration;
 

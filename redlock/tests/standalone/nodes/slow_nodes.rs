@@ -1,4 +1,5 @@
-//! Locks, errors and `preflight` with slow nodes. The nodes are simulated, so that delays are exact.
+//! Locks, errors and `preflight` with slow nodes. The nodes are simulated, so that delays are
+//! exact.
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use redlock::{Cause, Redlock, RestartGuard, SimLink, SimNetwork, SimNode};
 
 use crate::support::{SECOND, millis, warm_up};
 
-/// A manager connects before its first lock. This takes as long as the answers, not as long as the timeout.
+/// A manager connects before its first lock. This takes as long as the answers, not as long as the
+/// timeout.
 #[tokio::test(start_paused = true)]
 async fn the_first_lock_does_not_wait_out_the_node_timeout_when_nodes_respond() {
     let builder = Redlock::builder()
@@ -87,7 +89,8 @@ async fn a_timeout_error_after_a_slow_connect_reports_the_total_wait() {
     );
 }
 
-/// At some distances the connection comes up just before the node timeout, and the answer arrives just after it.
+/// At some distances the connection comes up just before the node timeout, and the answer arrives
+/// just after it.
 #[tokio::test(start_paused = true)]
 async fn the_first_try_lock_succeeds_at_every_distance_within_the_node_timeout() {
     let mut refused = Vec::new();

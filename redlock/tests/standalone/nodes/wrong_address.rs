@@ -14,7 +14,8 @@ async fn a_server_that_is_not_redis_is_reported_as_a_protocol_error() {
             let answer = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n";
             let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, answer).await;
             let _ = tokio::io::AsyncWriteExt::shutdown(&mut stream).await;
-            // Closing a socket with unread data resets the connection, and the client can miss the answer.
+            // Closing a socket with unread data resets the connection, and the client can miss the
+            // answer.
             tokio::spawn(async move { tokio::io::copy(&mut stream, &mut tokio::io::sink()).await });
         }
     });

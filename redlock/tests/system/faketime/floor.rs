@@ -7,7 +7,8 @@ use crate::support::counters::{
 };
 use crate::support::{connected, over, own_process, unguarded, with_clock};
 
-/// Locks `job` in a new process whose clock is this many seconds `ahead`. Returns its token and its time of day.
+/// Locks `job` in a new process whose clock is this many seconds `ahead`. Returns its token and its
+/// time of day.
 async fn lock_with_clock(servers: &[RedisServer], ahead: i64) -> (u64, u64) {
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
     let mut process = own_process(module_path!(), "process_that_locks_once");

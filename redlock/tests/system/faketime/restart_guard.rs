@@ -7,8 +7,9 @@ use testkit::{RedisServer, Restart};
 
 use crate::support::{SECOND, millis, over, seeded_rng, with_clock};
 
-/// The random values of a run: ttl and `max_ttl` of three clients in milliseconds, how many seconds the clock of each
-/// node is ahead, the node that stays up, and whether the first client renews its lease.
+/// The random values of a run: ttl and `max_ttl` of three clients in milliseconds, how many seconds
+/// the clock of each node is ahead, the node that stays up, and whether the first client renews its
+/// lease.
 #[derive(Clone, Debug)]
 struct Case {
     settings: [(u64, u64); 3],
@@ -82,7 +83,8 @@ async fn restarting_two_of_three_nodes_with_skewed_clocks_never_gives_two_holder
     }
 }
 
-/// The client cannot tell whether the node's clock was always wrong, or was changed since the start.
+/// The client cannot tell whether the node's clock was always wrong, or was changed since the
+/// start.
 #[tokio::test]
 async fn a_clock_skew_of_two_seconds_does_not_quarantine_a_long_running_node() {
     let server = with_clock(-2).start().await.unwrap();

@@ -1,4 +1,5 @@
-//! If a node cannot be reached, for example because of a typo in its URL, the others are enough, and the log names it.
+//! If a node cannot be reached, for example because of a typo in its URL, the others are enough,
+//! and the log names it.
 
 use std::time::{Duration, Instant};
 
@@ -30,8 +31,8 @@ fn levels(node: &str) -> Vec<Level> {
         .collect()
 }
 
-/// Waits until the log has the lines of `expected` about `node`. Then waits for several attempts to connect, in which
-/// no line may be added.
+/// Waits until the log has the lines of `expected` about `node`. Then waits for several attempts to
+/// connect, in which no line may be added.
 async fn logged(redlock: &Redlock, node: &str, expected: &[Level]) {
     let started = Instant::now();
     while levels(node).len() < expected.len() && started.elapsed() < 10 * SECOND {

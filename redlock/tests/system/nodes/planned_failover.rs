@@ -23,7 +23,8 @@ async fn a_job_keeps_its_lock_through_a_planned_failover_and_the_standby_waits()
 
     group.fail_over().await;
     let standby = run("standby", "echo standby >> order");
-    // The standby sees the holder on the new primary when the restart guard is over. That is longer than a lease.
+    // The standby sees the holder on the new primary when the restart guard is over. That is longer
+    // than a lease.
     eventually(async || !group.is_primary(0).await).await;
     let check = ["preflight", "--nodes", &group.url()];
     let votes = async || bare(&check).output().await.unwrap().status.success();

@@ -1,4 +1,5 @@
-//! Locks through twemproxy, which closes the connection at `HELLO`, `SCRIPT`, `INFO` and `SUBSCRIBE`.
+//! Locks through twemproxy, which closes the connection at `HELLO`, `SCRIPT`, `INFO` and
+//! `SUBSCRIBE`.
 
 use std::process::{Command, Stdio};
 

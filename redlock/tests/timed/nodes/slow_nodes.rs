@@ -20,7 +20,8 @@ async fn preflight_and_lock_errors_report_nodes_slower_than_the_node_timeout() {
     assert!(error.to_string().contains(reason), "{error}");
 }
 
-/// One round trip fits into the node timeout. The lock needs three, because it has to load the script again.
+/// One round trip fits into the node timeout. The lock needs three, because it has to load the
+/// script again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_try_lock_succeeds_after_distant_nodes_have_lost_the_script() {
     let network = Network::start((millis(200), millis(750))).await;

@@ -17,8 +17,8 @@ use crate::measures::BESIDE_SALE;
 use crate::request::post;
 use crate::{STOCK, instance};
 
-/// A record has its creation, and a lock with an open hold for each further entry. So a million entries have 200,000
-/// records, which is the most that a check keeps in memory.
+/// A record has its creation, and a lock with an open hold for each further entry. So a million
+/// entries have 200,000 records, which is the most that a check keeps in memory.
 const ENTRIES_OF_RECORD: u64 = 5;
 
 const UNITS: u64 = 1_000_000_000;

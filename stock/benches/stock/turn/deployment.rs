@@ -35,7 +35,8 @@ impl Deployment {
             distance: turn.scene.distance,
             proxies: Vec::new(),
         };
-        // Starts a new Redis, because a used one would know the database by the address of an earlier proxy.
+        // Starts a new Redis, because a used one would know the database by the address of an
+        // earlier proxy.
         let redis = RedisServer::start().await?;
         let variables = variables(turn, &redis, &mut network).await?;
         let program = match &turn.arguments.baseline {
@@ -111,7 +112,8 @@ async fn variables(
 }
 
 impl Network {
-    /// Returns the address at which instances reach a server: a new proxy, if the scene has a distance.
+    /// Returns the address at which instances reach a server: a new proxy, if the scene has a
+    /// distance.
     async fn route_to(&mut self, server: SocketAddr) -> SocketAddr {
         let Some(distance) = self.distance else {
             return server;

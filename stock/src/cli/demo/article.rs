@@ -18,7 +18,8 @@ const COLOURS: [&str; 10] = [
     "RED", "BLUE", "GREEN", "BLACK", "WHITE", "GOLD", "PINK", "GREY", "TEAL", "SAND",
 ];
 
-/// The SKUs that go on sale, one after another. The list ends, so that a forgotten demo cannot fill the disk.
+/// The SKUs that go on sale, one after another. The list ends, so that a forgotten demo cannot fill
+/// the disk.
 pub(super) fn catalogue(prefix: &str) -> impl Iterator<Item = String> {
     MODELS
         .into_iter()

@@ -1,4 +1,5 @@
-//! A buyer orders and pays, at any instance. After a failure it retries with the same request id, as a shop does.
+//! A buyer orders and pays, at any instance. After a failure it retries with the same request id,
+//! as a shop does.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

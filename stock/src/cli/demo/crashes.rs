@@ -76,8 +76,9 @@ impl<'a> Crashes<'a> {
                 Ok(InstanceCommand::Restart(index)) if index < INSTANCES => {
                     self.restart(index).await;
                 }
-                // Skip a click for an unknown instance, or a channel error, such as lost clicks when too many came at
-                // once. Pause, so that a repeated error does not make this loop spin.
+                // Skip a click for an unknown instance, or a channel error, such as lost clicks
+                // when too many came at once. Pause, so that a repeated error does not make this
+                // loop spin.
                 _ => sleep(TICK).await,
             }
         }

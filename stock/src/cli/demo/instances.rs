@@ -32,7 +32,8 @@ pub(super) enum State {
 #[derive(Debug)]
 pub(super) struct Instances {
     settings: Settings,
-    /// The instance of the control room, which never fails. The others use its database and its lock nodes.
+    /// The instance of the control room, which never fails. The others use its database and its
+    /// lock nodes.
     first: Arc<Instance>,
     sellers: Mutex<[Option<Seller>; INSTANCES]>,
 }
@@ -70,8 +71,8 @@ impl Instances {
         self.sellers.lock()[index].is_some()
     }
 
-    /// Runs a request at any instance that is up, as a load balancer would. `None` if all are down, or if the instance is
-    /// killed first.
+    /// Runs a request at any instance that is up, as a load balancer would. `None` if all are down,
+    /// or if the instance is killed first.
     pub(super) async fn run<F>(&self, request: impl FnOnce(Inventory) -> F) -> Option<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,

@@ -83,7 +83,8 @@ impl<'a> Nodes<'a> {
         }
     }
 
-    /// Stops and restarts one in-process node after another. Pauses while a visitor keeps a node from voting.
+    /// Stops and restarts one in-process node after another. Pauses while a visitor keeps a node
+    /// from voting.
     pub(super) async fn fail(&self) -> Infallible {
         loop {
             calm().await;
@@ -95,8 +96,8 @@ impl<'a> Nodes<'a> {
             };
             node.kill();
             calm().await;
-            // Restart the node only if it is still down, because a visitor of the demo's web page may have restarted it
-            // during the pause.
+            // Restart the node only if it is still down, because a visitor of the demo's web page
+            // may have restarted it during the pause.
             if !node.is_up() {
                 node.restart(!rand::random_ratio(1, LOSES_DATA));
             }

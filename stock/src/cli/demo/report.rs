@@ -1,4 +1,5 @@
-//! The report at the end of the demo: all articles in a table, and whether the protected sale was correct.
+//! The report at the end of the demo: all articles in a table, and whether the protected sale was
+//! correct.
 
 use std::time::Duration;
 

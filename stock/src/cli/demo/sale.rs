@@ -77,7 +77,8 @@ impl Sale {
         self.instances.states()
     }
 
-    /// Sells the article until it is sold out or the sale ends, and compares the result with the database.
+    /// Sells the article until it is sold out or the sale ends, and compares the result with the
+    /// database.
     async fn sell(&self) -> ArticleResult {
         let article = self.article();
         let buyer = Buyer {

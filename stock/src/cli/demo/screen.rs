@@ -33,7 +33,8 @@ impl Screen {
         }
     }
 
-    /// Prints the address of the control room. Gives visitors time to open it, if there is a terminal.
+    /// Prints the address of the control room. Gives visitors time to open it, if there is a
+    /// terminal.
     pub(super) async fn announce(&self, url: &str, opens_browser: bool) {
         if opens_browser && let Err(error) = browse(url) {
             self.say(&format!("No browser could be opened: {error}"));
@@ -92,8 +93,8 @@ impl Screen {
 /// Resolves when Enter is pressed.
 async fn enter() {
     let (pressed, is_pressed) = tokio::sync::oneshot::channel();
-    // Read stdin on a plain thread. The tokio runtime waits for its own blocking reads when it shuts down, so the
-    // program could not exit until the user pressed Enter.
+    // Read stdin on a plain thread. The tokio runtime waits for its own blocking reads when it
+    // shuts down, so the program could not exit until the user pressed Enter.
     std::thread::spawn(move || {
         if std::io::stdin().read_line(&mut String::new()).is_ok() {
             let _ = pressed.send(());

@@ -1,4 +1,5 @@
-//! An instance of the demo that can be killed: it has its own runtime, database connections, lock manager and port.
+//! An instance of the demo that can be killed: it has its own runtime, database connections, lock
+//! manager and port.
 
 use std::sync::Arc;
 
@@ -13,7 +14,8 @@ use crate::inventory::Inventory;
 use crate::service::{BoundListener, Service};
 use crate::settings::Settings;
 
-/// A running instance. Dropping it kills it: its requests get no response, and its open transaction is rolled back.
+/// A running instance. Dropping it kills it: its requests get no response, and its open transaction
+/// is rolled back.
 #[derive(Debug)]
 pub(super) struct Seller {
     /// NOTE: this must be the first field, so that it is dropped first.
@@ -80,8 +82,8 @@ impl Seller {
 }
 
 async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Service, Vec<SimLink>)> {
-    // Protect the API with a random token that is never shown, so that no client can use this port. Only the demo's
-    // other instances connect to it, and they need no token.
+    // Protect the API with a random token that is never shown, so that no client can use this port.
+    // Only the demo's other instances connect to it, and they need no token.
     let settings = Settings {
         bind: ([127, 0, 0, 1], 0).into(),
         api_token: Some(RequestId::make().to_string().into()),
@@ -104,8 +106,8 @@ async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Servi
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Drop all traffic to the lock nodes before stopping the tasks. This simulates a killed process, which cannot
-        // release its locks.
+        // Drop all traffic to the lock nodes before stopping the tasks. This simulates a killed
+        // process, which cannot release its locks.
         for link in &self.links {
             link.set(SimNetwork::new().loss(1.0));
         }

@@ -73,7 +73,8 @@ impl Stage<'_> {
         self.sell_protected(skus, unprotected, nodes.as_ref()).await
     }
 
-    /// Says what is about to happen, in the control room and on the terminal. Gives visitors time to open the page.
+    /// Says what is about to happen, in the control room and on the terminal. Gives visitors time
+    /// to open the page.
     async fn announce(&self, first: &Article) {
         let text = format!(
             "Two flash sales are about to begin, with {} buyers at a time. The first is unprotected, to show how a shop \

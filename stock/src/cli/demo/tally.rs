@@ -12,7 +12,8 @@ pub(super) struct Tally {
     pub(super) orders: u64,
     /// The units of these orders.
     pub(super) sold: u64,
-    /// The units of orders that wait for a response. The database may have them as locked, or as paid.
+    /// The units of orders that wait for a response. The database may have them as locked, or as
+    /// paid.
     pub(super) in_doubt: u64,
     /// Payments that were rejected, although their units had been locked.
     pub(super) rejected_payments: u64,

@@ -3,7 +3,8 @@
 /// The width of the usual terminal.
 pub(super) const COLUMNS: usize = 80;
 
-/// Splits a text into lines of at most `width` characters. A longer word, such as a URL, stays whole on its own line.
+/// Splits a text into lines of at most `width` characters. A longer word, such as a URL, stays
+/// whole on its own line.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split(' ') {

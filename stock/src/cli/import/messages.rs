@@ -1,5 +1,5 @@
-//! Collects the problems of an import, so that rows with the same cause share one message. So do many warnings with
-//! the same topic.
+//! Collects the problems of an import, so that rows with the same cause share one message. So do
+//! many warnings with the same topic.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -71,7 +71,8 @@ impl Messages {
         }
     }
 
-    /// Takes the messages with few rows, if too many wait. Most of them name a record, and cannot get another row.
+    /// Takes the messages with few rows, if too many wait. Most of them name a record, and cannot
+    /// get another row.
     pub(super) fn take_surplus(&mut self) -> Vec<Message> {
         if self.0.len() < MAX_WAITING {
             return Vec::new();

@@ -12,8 +12,8 @@ pub(super) fn advice(survey: &Survey) -> Option<String> {
     let advice = if survey.stock.warehouses.is_empty() {
         format!("Add {}", flags_from_zero(survey))
     } else {
-        // List the existing warehouses, and let the user choose the numbers. A guessed number could overwrite the stock
-        // of another warehouse, or put the same units on sale twice.
+        // List the existing warehouses, and let the user choose the numbers. A guessed number could
+        // overwrite the stock of another warehouse, or put the same units on sale twice.
         let stored = survey.stock.warehouses.iter().take(LISTED);
         let stored: Vec<_> = stored.map(ToString::to_string).collect();
         format!(

@@ -17,10 +17,11 @@ pub struct Change {
     pub operation: Operation,
     /// The number of units.
     pub quantity: Quantity,
-    /// The order. A lock for an order opens a hold, or adds to one. Other operations then move only units of this hold.
+    /// The order. A lock for an order opens a hold, or adds to one. Other operations then move
+    /// only units of this hold.
     pub order_id: Option<OrderId>,
-    /// When the hold expires, if it is not paid by then. Only with a lock for an order. Replaces the earlier time of an
-    /// open hold.
+    /// When the hold expires, if it is not paid by then. Only with a lock for an order. Replaces
+    /// the earlier time of an open hold.
     pub expires_in: Option<ExpiresIn>,
     /// The change is rejected if the record has another version.
     pub version: Option<u64>,
@@ -35,7 +36,8 @@ pub struct Change {
     /// Unlocks a hold only if it still expires at this moment.
     pub(crate) ended_at: Option<SystemTime>,
     pub(crate) intent: Intent,
-    /// The most units of the product that the customer may have. Only in the lock of a whole order.
+    /// The most units of the product that the customer may have. Only in the lock of a whole
+    /// order.
     pub(crate) limit: Option<Quantity>,
 }
 
@@ -75,8 +77,8 @@ impl Change {
 
     /// Makes a change that writes off `quantity` available units. It never takes units of orders.
     ///
-    /// Its operation is [`Operation::Reset`], because the log has it as a reset to the lower stock. The reason is
-    /// `removed`, unless another one is set.
+    /// Its operation is [`Operation::Reset`], because the log has it as a reset to the lower stock.
+    /// The reason is `removed`, unless another one is set.
     #[must_use]
     pub fn remove(key: StockKey, quantity: Quantity) -> Self {
         Self {
@@ -207,8 +209,8 @@ impl Change {
 
     pub(crate) fn check(&self) -> Result<(), InvalidRequest> {
         let is_removal = self.intent == Intent::Remove;
-        // A removal of units is stored with the operation `Reset`, which allows a quantity of zero. Validate it as an
-        // `Add` instead, because a removal must move at least one unit.
+        // A removal of units is stored with the operation `Reset`, which allows a quantity of zero.
+        // Validate it as an `Add` instead, because a removal must move at least one unit.
         let operation = if is_removal {
             Operation::Add
         } else {

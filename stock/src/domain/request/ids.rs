@@ -8,11 +8,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::invalid::{InvalidRequest, MAX_EXPIRES_IN, MAX_ID};
 
-/// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot block these
-/// requests.
+/// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot
+/// block these requests.
 const EXPIRY: &str = "expire:";
 
-/// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no spaces).
+/// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no
+/// spaces).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RequestId(Arc<str>);
 
@@ -52,8 +53,8 @@ impl RequestId {
         Self(text.into())
     }
 
-    /// The id of the request that unlocks this expired hold. All instances make the same id, and a different one after
-    /// the hold has changed.
+    /// The id of the request that unlocks this expired hold. All instances make the same id, and a
+    /// different one after the hold has changed.
     pub(crate) fn of_expiry(hold: u64, expires_at: SystemTime, size: impl fmt::Display) -> Self {
         let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
         Self(format!("{EXPIRY}{hold}:{}:{size}", expires_at.as_micros()).into())
@@ -86,7 +87,8 @@ impl OrderId {
         Ok(Self(checked("order id", text)?))
     }
 
-    /// The name under which the revisions of this order's cart are stored. It has a space, so no order has it as its id.
+    /// The name under which the revisions of this order's cart are stored. It has a space, so no
+    /// order has it as its id.
     pub(crate) fn of_revisions(&self) -> Self {
         let name = format!("cart {self}");
         if name.len() <= MAX_ID {

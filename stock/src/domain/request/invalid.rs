@@ -13,7 +13,8 @@ pub const MAX_ID: usize = 64;
 /// The longest time until a hold expires: ten years, in seconds.
 pub const MAX_EXPIRES_IN: u64 = 10 * 365 * 24 * 60 * 60;
 
-/// Most records that the lock of a whole order may leave it with. Its other verbs move up to [`MAX_CHANGES`].
+/// Most records that the lock of a whole order may leave it with. Its other verbs move up to
+/// [`MAX_CHANGES`].
 pub const MAX_ORDER_RECORDS: usize = 500;
 
 /// Most warehouses among which a line of an order chooses.

@@ -16,7 +16,8 @@ const FINGERPRINT: usize = 16;
 pub(crate) struct WholeOrder {
     pub(crate) order_id: OrderId,
     pub(crate) kind: OrderKind,
-    /// The reason and the reference of the log entries. Empty for a lock or a replacement, whose changes have their own.
+    /// The reason and the reference of the log entries. Empty for a lock or a replacement, whose
+    /// changes have their own.
     pub(crate) note: Note,
     /// The records that are locked for the order's holds, beside those of the request's changes.
     pub(crate) keys: Vec<StockKey>,
@@ -81,8 +82,8 @@ impl Portion {
 }
 
 impl OrderKind {
-    /// The operation of the request's log entries. A replacement can also log an `unlock`, a cancellation a `release`, and
-    /// a late payment a `lock`.
+    /// The operation of the request's log entries. A replacement can also log an `unlock`, a
+    /// cancellation a `release`, and a late payment a `lock`.
     pub(crate) fn operation(&self) -> Operation {
         match self {
             Self::Lock { .. } | Self::Replace { .. } | Self::Extend { .. } => Operation::Lock,
@@ -121,7 +122,8 @@ impl OrderKind {
         }
     }
 
-    /// Whether the request brings its own changes. The other kinds derive their changes from the order's holds.
+    /// Whether the request brings its own changes. The other kinds derive their changes from the
+    /// order's holds.
     pub(crate) fn has_changes(&self) -> bool {
         matches!(self, Self::Lock { .. } | Self::Replace { .. })
     }
@@ -151,7 +153,8 @@ impl WholeOrder {
         }
     }
 
-    /// NOTE: the digested text must never change, because retries are compared with stored fingerprints.
+    /// NOTE: the digested text must never change, because retries are compared with stored
+    /// fingerprints.
     pub(super) fn fingerprint(&self, changes: &[Change]) -> Option<String> {
         let order_id = self.order_id.as_str();
         let reason = self.note.reason.as_ref().map(Reason::as_str);

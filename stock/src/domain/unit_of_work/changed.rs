@@ -9,8 +9,8 @@ use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, RequestId};
 
 impl StockRow {
-    /// Applies a change to this row and to the order's hold. With a `fence`, the row gets this token. Without one, it
-    /// keeps its own.
+    /// Applies a change to this row and to the order's hold. With a `fence`, the row gets this
+    /// token. Without one, it keeps its own.
     ///
     /// # Errors
     ///
@@ -29,9 +29,9 @@ impl StockRow {
             keep: change.kept(),
         };
         let (after, held, hold) = match hold::apply(self, hold, change) {
-            // The request has set `keep`, a number of units that must stay available after it. Report the shortage with
-            // that number, because a plain "insufficient stock" would suggest that the caller can have all available
-            // units.
+            // The request has set `keep`, a number of units that must stay available after it.
+            // Report the shortage with that number, because a plain "insufficient stock" would
+            // suggest that the caller can have all available units.
             Err(Refusal::Levels(LevelsError::InsufficientStock { .. })) if change.kept() > 0 => {
                 return Err(kept());
             }

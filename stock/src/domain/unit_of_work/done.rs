@@ -6,7 +6,8 @@ use std::ops::{Deref, DerefMut};
 use super::Answer;
 use crate::domain::hold_row::LostLine;
 
-/// An [`Answer`], and what that frozen type has no room for. Other crates cannot name this type, so it may grow.
+/// An [`Answer`], and what that frozen type has no room for. Other crates cannot name this type, so
+/// it may grow.
 #[derive(Debug, Clone)]
 pub struct Done {
     pub(crate) answer: Answer,

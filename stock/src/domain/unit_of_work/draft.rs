@@ -52,7 +52,8 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Applies the next change, which belongs to this line of the request. Returns the record that it has changed.
+    /// Applies the next change, which belongs to this line of the request. Returns the record that
+    /// it has changed.
     pub(super) fn apply(&mut self, line: usize, change: &Change) -> Result<StockKey, Rejection> {
         let Changed { row, hold, entry } = match change.intent {
             Intent::FirstOf(_) => self.lock_in_first_warehouse(change)?,
@@ -78,7 +79,8 @@ impl<'a> Draft<'a> {
         Ok(record.key)
     }
 
-    /// Whether the request may be the lock of a whole order. The stream of resident records carries that as a basket.
+    /// Whether the request may be the lock of a whole order. The stream of resident records carries
+    /// that as a basket.
     fn may_place_order(&self) -> bool {
         let request = self.request;
         let is_streamed = matches!(request.resident_access, ResidentAccess::InEpochs(_));

@@ -13,8 +13,9 @@ use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
 type Limits = BTreeMap<Id, u64>;
 
 impl Draft<'_> {
-    /// The customer of the order: the stored one, or else the one that the request names. That must be the first lock of the
-    /// order, or a replacement while nothing is paid. Must be called before any change is applied.
+    /// The customer of the order: the stored one, or else the one that the request names. That must
+    /// be the first lock of the order, or a replacement while nothing is paid. Must be called
+    /// before any change is applied.
     pub(super) fn customer_of(&self, order: &WholeOrder) -> Result<Option<Customer>, Rejection> {
         let rows = self.state.customer_rows(&order.order_id);
         let stored = rows.first().map(|row| &row.customer);
@@ -22,9 +23,9 @@ impl Draft<'_> {
             return Ok(stored.cloned());
         };
         let may_get_one = || {
-            // An order has one hold for each record that it uses. Look for a placed hold and for a paid hold
-            // separately, because they can differ: a payment that arrives after the order has expired can take its
-            // units from another warehouse.
+            // An order has one hold for each record that it uses. Look for a placed hold and for a
+            // paid hold separately, because they can differ: a payment that arrives after the order
+            // has expired can take its units from another warehouse.
             let holds = self.holds_of(&order.order_id);
             let is_placed = holds.iter().any(|row| row.is_placed);
             let is_paid = holds.iter().any(|row| row.may_be_paid());
@@ -38,7 +39,8 @@ impl Draft<'_> {
         })
     }
 
-    /// Checks the limits of the products that the request has locked, and adds the rows that say so.
+    /// Checks the limits of the products that the request has locked, and adds the rows that say
+    /// so.
     pub(super) fn check_limits(
         &mut self,
         order_id: &OrderId,
@@ -59,9 +61,10 @@ impl Draft<'_> {
                 }));
             }
         } else if stored.is_empty() || self.locks().next().is_some() {
-            // The order has no purchase limit to check, but add a row that links it to the customer anyway. A
-            // concurrent request may be setting the order's first limit, and inserts its row at the same position. One
-            // of the two transactions then fails on the duplicate key and retries, so neither overlooks the other.
+            // The order has no purchase limit to check, but add a row that links it to the customer
+            // anyway. A concurrent request may be setting the order's first limit, and inserts its
+            // row at the same position. One of the two transactions then fails on the duplicate key
+            // and retries, so neither overlooks the other.
             checks.push(None);
         }
         let first = stored.last().map_or(0, |row| row.position + 1);
@@ -76,7 +79,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// The limits of the locked products: the smallest one that a line names, or else the one that the order keeps.
+    /// The limits of the locked products: the smallest one that a line names, or else the one that
+    /// the order keeps.
     fn limits(&self, stored: &[&CustomerRow]) -> Limits {
         let mut limits = Limits::new();
         for lock in self.locks() {
@@ -103,9 +107,9 @@ impl Draft<'_> {
             let units = bought.entry(row.product_id).or_default();
             *units = units.saturating_add(row.bought());
         }
-        // `bought` already includes all lines of this request. Walk backwards and subtract the units of each line,
-        // which gives the total up to each line. The last rejection found then belongs to the first line that exceeds a
-        // limit.
+        // `bought` already includes all lines of this request. Walk backwards and subtract the
+        // units of each line, which gives the total up to each line. The last rejection found then
+        // belongs to the first line that exceeds a limit.
         let mut rejection = None;
         for lock in self.locks().rev() {
             let product_id = lock.record.product_id;
@@ -127,7 +131,8 @@ impl Draft<'_> {
         rejection.map_or(Ok(()), Err)
     }
 
-    /// The changes that have locked units. In a replacement each line counts, even if the order had its units already.
+    /// The changes that have locked units. In a replacement each line counts, even if the order had
+    /// its units already.
     fn locks(&self) -> impl DoubleEndedIterator<Item = &Applied> {
         self.edits.applied.iter().filter(|applied| {
             if let Some(OrderKind::Replace { .. }) = self.request.order_kind() {

@@ -19,8 +19,8 @@ struct Line<'a> {
 }
 
 impl WholeOrder {
-    /// The records that the lines need: those of the order's holds of their variants, and those in which a payment may
-    /// lock lost units again.
+    /// The records that the lines need: those of the order's holds of their variants, and those in
+    /// which a payment may lock lost units again.
     pub(crate) fn records_of_lines(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
         let variants: BTreeSet<_> = self
             .kind
@@ -50,10 +50,12 @@ impl WholeOrder {
 }
 
 impl Draft<'_> {
-    /// Moves the units of each line, in the order of the request. If a line is rejected because an earlier one may have
-    /// taken its units, starts over with the lines that have the fewest warehouses.
+    /// Moves the units of each line, in the order of the request. If a line is rejected because an
+    /// earlier one may have taken its units, starts over with the lines that have the fewest
+    /// warehouses.
     ///
-    /// The order of the request comes first, because it repeats the choices of a lock with the same lines.
+    /// The order of the request comes first, because it repeats the choices of a lock with the same
+    /// lines.
     ///
     /// NOTE: the draft must have no edits yet.
     pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
@@ -111,8 +113,9 @@ impl Draft<'_> {
     fn move_units(&mut self, line: Line<'_>, key: StockKey, units: u64) -> Result<(), Rejection> {
         let change = Change::new(key, line.order.kind.operation(), line.quantity(units)?);
         self.apply(line.index, &line.order.complete(change))?;
-        // If the customer returns goods, add them to the order's total of returned units here. The call above applies a
-        // return as a plain `add` to the stock, which does not update the order.
+        // If the customer returns goods, add them to the order's total of returned units here. The
+        // call above applies a return as a plain `add` to the stock, which does not update the
+        // order.
         if line.is_return()
             && let Some(mut row) = self.hold(&line.order.order_id, key).cloned()
             && let Some(totals) = &mut row.totals
@@ -123,7 +126,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Locks `missing` units again, and pays them. `lost` has the lost units of each record of the variant.
+    /// Locks `missing` units again, and pays them. `lost` has the lost units of each record of the
+    /// variant.
     fn pay_late(
         &mut self,
         line: Line<'_>,
@@ -139,15 +143,17 @@ impl Draft<'_> {
             let is_spread = lost.len() > 1 && missing <= lost.iter().map(|(_, units)| units).sum();
             match self.lock_and_pay(line, lock.map_err(|_| Rejection::NotFound { key })?) {
                 Ok(()) => missing = 0,
-                // This payment arrived after the order's units had expired, and no single warehouse can supply them all
-                // again. The order had held them in several warehouses, so it may be split again: ignore the rejection,
-                // and let the loop below take the units from each of those warehouses.
+                // This payment arrived after the order's units had expired, and no single warehouse
+                // can supply them all again. The order had held them in several warehouses, so it
+                // may be split again: ignore the rejection, and let the loop below take the units
+                // from each of those warehouses.
                 Err(Rejection::Refused { .. }) if is_spread => {}
                 Err(rejection) => return Err(rejection),
             }
         }
-        // Take the missing units from the stock records in which the order's units expired. Start with the records that
-        // still have enough available units, because a record with too few fails the whole payment.
+        // Take the missing units from the stock records in which the order's units expired. Start
+        // with the records that still have enough available units, because a record with too few
+        // fails the whole payment.
         let kept = portion.keep.map_or(0, Quantity::get);
         lost.sort_by_key(|&(key, units)| self.available(key) < Some(units.min(missing) + kept));
         for (key, units) in lost {
@@ -171,7 +177,8 @@ impl Draft<'_> {
 }
 
 impl Line<'_> {
-    /// The number of warehouses that the line may take from. A line that names none may take from all.
+    /// The number of warehouses that the line may take from. A line that names none may take from
+    /// all.
     fn width(self) -> usize {
         match self.portion.warehouse_ids.len() {
             0 => usize::MAX,
@@ -193,8 +200,8 @@ impl Line<'_> {
         named
     }
 
-    /// The holds that the line takes from, in their order. Among several warehouses it chooses as its lock has done, so
-    /// that it leaves the units of other lines alone.
+    /// The holds that the line takes from, in their order. Among several warehouses it chooses as
+    /// its lock has done, so that it leaves the units of other lines alone.
     fn sources<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
         let mut named = self.named(holds);
         if self.portion.warehouse_ids.len() > 1 {
@@ -255,7 +262,8 @@ impl Line<'_> {
     }
 }
 
-/// Whether the rejected line lacks units, and an earlier line of its variant has more warehouses to take from.
+/// Whether the rejected line lacks units, and an earlier line of its variant has more warehouses to
+/// take from.
 fn follows_wider_line(rejected: &Rejected, lines: &[Line<'_>]) -> bool {
     let (Rejection::Refused { .. }, Some(index)) = (&rejected.rejection, rejected.line) else {
         return false;

@@ -8,7 +8,8 @@ use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 
 impl Draft<'_> {
-    /// Completes the lock of a whole order. Its holds that have expired so far stop counting against its payment.
+    /// Completes the lock of a whole order. Its holds that have expired so far stop counting
+    /// against its payment.
     pub(super) fn renew_order(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let holds = self.holds_of(&order.order_id);
         let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
@@ -43,7 +44,8 @@ impl Draft<'_> {
 
     /// Completes a late payment of a variant. A hold stays lapsed only while it has lost units.
     ///
-    /// It writes each hold that has lost any. So two late payments conflict even on different nodes of a cluster.
+    /// It writes each hold that has lost any. So two late payments conflict even on different nodes
+    /// of a cluster.
     pub(super) fn settle_losses(&mut self, order: &WholeOrder, variant_id: Id) {
         let holds = self.holds_of_variant(&order.order_id, variant_id);
         let mut rows = Vec::new();
@@ -63,7 +65,8 @@ impl Draft<'_> {
         }
     }
 
-    /// What the order has lost, sorted by record. Must be called before [`renew_order`](Self::renew_order).
+    /// What the order has lost, sorted by record. Must be called before
+    /// [`renew_order`](Self::renew_order).
     pub(super) fn lost_lines(&self, order: &WholeOrder) -> Vec<LostLine> {
         let mut lines = Vec::new();
         for holds in self.holds_of(&order.order_id).chunk_by(is_same_variant) {

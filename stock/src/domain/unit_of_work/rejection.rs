@@ -43,7 +43,8 @@ pub enum Rejection {
         count: usize,
         most: usize,
     },
-    /// The request needs the rows of `keys`, which it has not locked. `apply_order` tries again with them.
+    /// The request needs the rows of `keys`, which it has not locked. `apply_order` tries again
+    /// with them.
     #[error("the records of order {order_id} keep changing: repeat the request")]
     OrderChanged {
         order_id: OrderId,

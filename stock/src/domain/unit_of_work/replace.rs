@@ -1,7 +1,9 @@
-//! Ends what an order has locked: `replace` puts a new cart in its place, and a cancellation nothing.
+//! Ends what an order has locked: `replace` puts a new cart in its place, and a cancellation
+//! nothing.
 //!
-//! Both log only the difference. A cart that goes from three shirts to two has one entry, an `unlock` of one shirt. So the
-//! two other shirts never become available, and the order's totals count one cancelled unit.
+//! Both log only the difference. A cart that goes from three shirts to two has one entry, an
+//! `unlock` of one shirt. So the two other shirts never become available, and the order's totals
+//! count one cancelled unit.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -27,8 +29,8 @@ impl WholeOrder {
             held.locked > 0 || has_expired_units(row) || (is_cancellation && held.reserved > 0)
         };
         let mut keys = Vec::from_iter(holds.iter().filter(is_affected).map(|row| row.hold.key));
-        // A cancellation is logged even if the order holds no units any more, and each log entry needs a stock record.
-        // Add the order's first record for that case.
+        // A cancellation is logged even if the order holds no units any more, and each log entry
+        // needs a stock record. Add the order's first record for that case.
         if is_cancellation && holds.iter().all(|row| row.hold.state != HoldState::Open) {
             keys.splice(..0, holds.first().map(|row| row.hold.key));
         }
@@ -37,8 +39,8 @@ impl WholeOrder {
 }
 
 impl Draft<'_> {
-    /// Makes the lines of the request all that the order has locked. The log gets one entry for each line, in their order,
-    /// and then one for each record that has units left over.
+    /// Makes the lines of the request all that the order has locked. The log gets one entry for
+    /// each line, in their order, and then one for each record that has units left over.
     pub(super) fn replace_cart(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
         let lines = &self.request.changes;
         self.give_up_expired_units(order)?;
@@ -82,7 +84,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Chooses the record of a line, and takes its spare units. Returns the change that the line needs beyond those.
+    /// Chooses the record of a line, and takes its spare units. Returns the change that the line
+    /// needs beyond those.
     ///
     /// The last line of a variant also unlocks the units that are left over in its record.
     fn difference(
@@ -102,7 +105,8 @@ impl Draft<'_> {
         part_of(line, key, Operation::Lock, quantity - own)
     }
 
-    /// The record that can give a line all its units, counting the order's own. Records in which it has most come first.
+    /// The record that can give a line all its units, counting the order's own. Records in which it
+    /// has most come first.
     fn record_for(&self, line: &Change, spare: &Spare) -> Result<StockKey, Rejection> {
         let quantity = line.quantity.get();
         let keep = line.kept();
@@ -125,9 +129,10 @@ impl Draft<'_> {
                 return Ok(key);
             }
         }
-        // No record has enough units for this line of the new cart. In the error, count the units that the order has
-        // already locked as available, because the caller asked for the line's full quantity. For example, if the order
-        // has 2 units, 1 more is free and the line asks for 5, report 3 as available.
+        // No record has enough units for this line of the new cart. In the error, count the units
+        // that the order has already locked as available, because the caller asked for the line's
+        // full quantity. For example, if the order has 2 units, 1 more is free and the line asks
+        // for 5, report 3 as available.
         let refusal = match line.intent {
             Intent::FirstOf(_) => Refusal::NoWarehouse { quantity, most },
             _ if keep == 0 => LevelsError::InsufficientStock {
@@ -155,9 +160,9 @@ impl Draft<'_> {
         }
         moves.retain(|(_, _, units)| *units > 0);
         if moves.is_empty() {
-            // The order holds no units, but log an unlock of zero units anyway, because retries are recognized by the
-            // request id in the log. Otherwise a retry of this cancellation would run again, and cancel units that the
-            // order has locked in the meantime.
+            // The order holds no units, but log an unlock of zero units anyway, because retries are
+            // recognized by the request id in the log. Otherwise a retry of this cancellation would
+            // run again, and cancel units that the order has locked in the meantime.
             let order_id = order.order_id.clone();
             let key = keys.first().ok_or(Rejection::UnknownOrder { order_id })?;
             moves.push((*key, Operation::Unlock, 0));
@@ -175,8 +180,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Forgets the order's expired units, so that no late payment can take them. Returns the records that the request
-    /// has to end, after checking that it has locked their rows.
+    /// Forgets the order's expired units, so that no late payment can take them. Returns the
+    /// records that the request has to end, after checking that it has locked their rows.
     fn give_up_expired_units(&mut self, order: &WholeOrder) -> Result<Vec<StockKey>, Rejection> {
         let holds = self.holds_of(&order.order_id);
         let keys = order.records_to_end(&holds);
@@ -199,10 +204,11 @@ impl Draft<'_> {
     }
 }
 
-/// Sets the order's own units aside for the lines. Returns a record and a number of units for each line.
+/// Sets the order's own units aside for the lines. Returns a record and a number of units for each
+/// line.
 ///
-/// Lines with fewer warehouses choose first. Otherwise a line for "warehouse 0 or 1" could take the only unit that a later
-/// line for "warehouse 0" can get.
+/// Lines with fewer warehouses choose first. Otherwise a line for "warehouse 0 or 1" could take the
+/// only unit that a later line for "warehouse 0" can get.
 fn claim(lines: &[Change], spare: &mut Spare) -> Vec<(StockKey, u64)> {
     let mut claims = Vec::from_iter(lines.iter().map(|line| (line.key, 0)));
     let mut narrowest_first = Vec::from_iter(lines.iter().zip(&mut claims));
@@ -221,7 +227,8 @@ fn claim(lines: &[Change], spare: &mut Spare) -> Vec<(StockKey, u64)> {
     claims
 }
 
-/// The change that moves so many units for a line. A lock of no units only sets the time of the hold.
+/// The change that moves so many units for a line. A lock of no units only sets the time of the
+/// hold.
 fn part_of(
     line: &Change,
     key: StockKey,

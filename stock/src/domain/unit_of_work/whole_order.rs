@@ -9,13 +9,14 @@ use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderKind, 
 use crate::failpoint::planted;
 
 impl WholeOrder {
-    /// Returns the changes of an extension, or of a move without lines: one for each hold that has units to extend or to
-    /// move, sorted by record. `holds` has at least the open and the lapsed holds of the order.
+    /// Returns the changes of an extension, or of a move without lines: one for each hold that has
+    /// units to extend or to move, sorted by record. `holds` has at least the open and the lapsed
+    /// holds of the order.
     pub(crate) fn changes_of_holds(&self, holds: &[&HoldRow]) -> Result<Vec<Change>, Rejection> {
         let is_extension = matches!(self.kind, OrderKind::Extend { .. });
         let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
-        // Reject a payment or an extension if one of the order's holds has expired. Applying it to the other holds
-        // would hide that the order has lost units.
+        // Reject a payment or an extension if one of the order's holds has expired. Applying it to
+        // the other holds would hide that the order has lost units.
         if (self.kind.is_payment() || is_extension)
             && let Some(hold) = holds.iter().find(|hold| hold.lapsed)
         {
@@ -35,9 +36,10 @@ impl WholeOrder {
         if changes.is_empty() {
             return Err(self.nothing_to_move(&holds));
         }
-        // Allow up to `MAX_CHANGES` records here, which is more than a request may lock for one order. An order can
-        // exceed that smaller limit through concurrent requests, or through requests that Redis accepted before the
-        // database saw them. Such an order must still be usable.
+        // Allow up to `MAX_CHANGES` records here, which is more than a request may lock for one
+        // order. An order can exceed that smaller limit through concurrent requests, or through
+        // requests that Redis accepted before the database saw them. Such an order must still be
+        // usable.
         self.check_size_within(changes.len(), MAX_CHANGES)?;
         changes.sort_unstable_by_key(|change| change.key);
         if planted("orders-moved-in-part") {
@@ -48,9 +50,9 @@ impl WholeOrder {
 
     fn nothing_to_move(&self, holds: &[&Hold]) -> Rejection {
         let operation = self.kind.operation();
-        // The order has no units for this operation. Report "expired" for an unlock if a hold has expired. A release or
-        // a deduction needs paid units, which never expire. So report "expired" for these two only if the whole order
-        // expired unpaid.
+        // The order has no units for this operation. Report "expired" for an unlock if a hold has
+        // expired. A release or a deduction needs paid units, which never expire. So report
+        // "expired" for these two only if the whole order expired unpaid.
         let is_unpaid = holds.iter().all(|hold| hold.state == HoldState::Expired);
         let lapsed = holds.iter().find(|hold| hold.lapsed);
         match lapsed {
@@ -78,7 +80,8 @@ impl WholeOrder {
         })
     }
 
-    /// Has the request start over unless it has locked all `needed` records. `locked` must be sorted.
+    /// Has the request start over unless it has locked all `needed` records. `locked` must be
+    /// sorted.
     pub(super) fn require_locked(
         &self,
         locked: &[StockKey],

@@ -35,8 +35,8 @@ impl Queue {
         Self { jobs, closing }
     }
 
-    /// Waits for the verdict of a job, which must begin within `wait` of its arrival. A job that has begun continues if
-    /// this future is dropped.
+    /// Waits for the verdict of a job, which must begin within `wait` of its arrival. A job that
+    /// has begun continues if this future is dropped.
     pub(in crate::engine) async fn submit(&self, job: Job, wait: Duration) -> Verdict {
         let request_id = job.request.request_id.clone();
         let (queued, verdict) = Queued::new(job, wait);
@@ -47,8 +47,8 @@ impl Queue {
             return respond_early(request_id, verdict).await;
         }
         verdict.await.unwrap_or_else(|_| {
-            // The channel closed without a result, which happens only if the transaction has panicked. The panic may
-            // have come after the commit, so report the outcome as unknown.
+            // The channel closed without a result, which happens only if the transaction has
+            // panicked. The panic may have come after the commit, so report the outcome as unknown.
             let source = StoreError::from(sqlx::Error::WorkerCrashed);
             Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
         })

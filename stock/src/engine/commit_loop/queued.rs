@@ -8,10 +8,11 @@ use crate::engine::job::Job;
 use crate::engine::verdict::Verdict;
 use crate::engine::waits::Wait;
 
-/// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which gives the caller a more
-/// precise error than a timeout.
+/// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which
+/// gives the caller a more precise error than a timeout.
 ///
-/// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do forwarded jobs.
+/// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do
+/// forwarded jobs.
 const MARGIN: Duration = Duration::from_millis(300);
 
 /// A job that waits, or is in a transaction.
@@ -49,7 +50,8 @@ impl Queued {
         let _ = self.caller.send(verdict);
     }
 
-    /// Keeps the job out of transactions for a while, because another transaction has one of its keys.
+    /// Keeps the job out of transactions for a while, because another transaction has one of its
+    /// keys.
     pub(super) fn pause_until(&mut self, until: Instant) {
         self.job.waits.begin(Wait::Rows);
         self.paused_until = Some(until);

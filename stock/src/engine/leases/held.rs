@@ -20,16 +20,17 @@ const UNCONTENDED: Terms = Terms {
 
 /// The terms while other processes wait for the record.
 ///
-/// The turn is short, because a request waits for the turn of every process ahead of it: 30 ms behind three processes.
-/// A much shorter turn would lower the throughput, because nothing is written during a hand-over, which takes about as
-/// long as a transaction.
+/// The turn is short, because a request waits for the turn of every process ahead of it: 30 ms
+/// behind three processes. A much shorter turn would lower the throughput, because nothing is
+/// written during a hand-over, which takes about as long as a transaction.
 const CONTENDED: Terms = Terms {
     turn: Duration::from_millis(10),
     linger: Duration::from_millis(2),
 };
 
-/// The terms of an instance while no other program waits. Instances do not wait for each other, so turns can be longer.
-/// A job that meets the end of a turn misses a transaction, and delays the other jobs of its message.
+/// The terms of an instance while no other program waits. Instances do not wait for each other, so
+/// turns can be longer. A job that meets the end of a turn misses a transaction, and delays the
+/// other jobs of its message.
 const OF_INSTANCE: Terms = Terms {
     turn: Duration::from_secs(1),
     linger: Duration::from_millis(800),
@@ -40,8 +41,9 @@ const OF_INSTANCE: Terms = Terms {
 pub(crate) enum Queuing {
     /// A program that uses the library waits for every holder.
     BehindAll,
-    /// An instance of the service waits only for holders that are not instances, such as a program that uses the
-    /// library. If another instance holds the lease, the job runs without it and relies on row locks.
+    /// An instance of the service waits only for holders that are not instances, such as a program
+    /// that uses the library. If another instance holds the lease, the job runs without it and
+    /// relies on row locks.
     BehindPrograms,
 }
 
@@ -72,8 +74,8 @@ impl HeldLease {
 
     /// Whether the process has had the lease for its full turn, and must release it.
     ///
-    /// Always false before the first use. For example, a lease with a turn of 10 ms arrives during a transaction of 50
-    /// ms. The next transaction still uses that lease.
+    /// Always false before the first use. For example, a lease with a turn of 10 ms arrives during
+    /// a transaction of 50 ms. The next transaction still uses that lease.
     pub(super) fn is_turn_over(&self, now: Instant) -> bool {
         self.used_at.is_some() && now >= self.granted_at + self.terms.turn
     }

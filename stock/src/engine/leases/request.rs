@@ -21,8 +21,8 @@ const OLDER_INSTANCES: [&str; 2] = ["stock-writer/", "stock-leaving"];
 /// How long a request waits for the lease.
 const WAIT: Duration = Duration::from_secs(1);
 
-/// How long the retry of a lease request waits, after the first try found no quorum. A single slow round is not an
-/// outage.
+/// How long the retry of a lease request waits, after the first try found no quorum. A single slow
+/// round is not an outage.
 const SECOND_WAIT: Duration = Duration::from_millis(200);
 
 /// The pause before a waiting instance first asks who holds the lease.
@@ -37,12 +37,13 @@ const KNOWN_RECORDS: usize = 100_000;
 /// The result of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
     Granted(Guard),
-    /// An instance of the service held the lease at some moment after `asked_at`. Jobs that had arrived by `asked_at`
-    /// run without the lease.
+    /// An instance of the service held the lease at some moment after `asked_at`. Jobs that had
+    /// arrived by `asked_at` run without the lease.
     HeldByInstance {
         asked_at: Instant,
     },
-    /// The record does not exist. No lease was requested, because each lock name leaves a counter on the lock nodes.
+    /// The record does not exist. No lease was requested, because each lock name leaves a counter
+    /// on the lock nodes.
     NoRecord,
     NoQuorum(LockError),
     /// Another process keeps the lease, or the database has failed.
@@ -54,7 +55,8 @@ pub(super) struct Requester {
     store: Arc<Store>,
     redlock: Redlock,
     queuing: Queuing,
-    /// The records that are known to exist. Records are never deleted, so an entry never becomes stale.
+    /// The records that are known to exist. Records are never deleted, so an entry never becomes
+    /// stale.
     existing: Cache<StockKey, ()>,
 }
 
@@ -78,8 +80,8 @@ impl Requester {
         let previous = wanted.previous.take();
         let is_first = previous.is_none();
         if let Some(previous) = previous {
-            // Wait for the release of the previous lease. Its response tells the lock manager which other processes
-            // wait, so that the manager lets them go first.
+            // Wait for the release of the previous lease. Its response tells the lock manager which
+            // other processes wait, so that the manager lets them go first.
             let _ = previous.release().await;
         }
         if self.queuing == Queuing::BehindAll {
@@ -106,7 +108,8 @@ impl Requester {
         Ok(exists)
     }
 
-    /// Tries to acquire the lease without waiting. Returns `None` if this instance has to wait for the lease.
+    /// Tries to acquire the lease without waiting. Returns `None` if this instance has to wait for
+    /// the lease.
     async fn try_once(&self, wanted: &WantedLease) -> Option<LeaseResponse> {
         let asked_at = Instant::now();
         match self.lock(wanted, Duration::ZERO).await {
@@ -133,7 +136,8 @@ impl Requester {
         }
     }
 
-    /// Acquires the lease, waiting for `longest` at most. After a timeout, returns the error of the last attempt.
+    /// Acquires the lease, waiting for `longest` at most. After a timeout, returns the error of the
+    /// last attempt.
     async fn lock(&self, wanted: &WantedLease, longest: Duration) -> Result<Guard, LockError> {
         let wait = wanted.until.saturating_duration_since(Instant::now());
         let mut request = self.redlock.lock(wanted.key.lock_key());
@@ -154,7 +158,8 @@ impl Requester {
         loop {
             tokio::time::sleep(pause).await;
             let asked_at = Instant::now();
-            // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
+            // Read the lock's state with `watch`, because `inspect` would wait for a node that
+            // hangs.
             let state = self.redlock.watch(key.lock_key()).changed().await;
             if is_instance(state.owner()) {
                 return asked_at;

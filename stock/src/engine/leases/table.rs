@@ -1,7 +1,7 @@
 //! Which record has a lease, and which job may begin. No I/O.
 //!
-//! A process keeps the lease of a record while it has changes for it, but only for its turn. Then it releases the lease
-//! and asks again, so that other processes get their turns.
+//! A process keeps the lease of a record while it has changes for it, but only for its turn. Then
+//! it releases the lease and asks again, so that other processes get their turns.
 
 #[cfg(test)]
 mod tests;
@@ -43,9 +43,11 @@ pub(super) struct WantedLease {
     pub(super) key: StockKey,
     /// The new lease's fencing token has to be larger than this value.
     pub(super) fence_floor: u64,
-    /// The deadline of the job that has triggered this request. Other jobs that need the lease do not change it.
+    /// The deadline of the job that has triggered this request. Other jobs that need the lease do
+    /// not change it.
     pub(super) until: Instant,
-    /// The record's previous lease, which has to be released first. Its turn is over, or it is lost or stale.
+    /// The record's previous lease, which has to be released first. Its turn is over, or it is
+    /// lost or stale.
     pub(super) previous: Option<Guard>,
 }
 
@@ -80,8 +82,8 @@ impl LeaseTable {
         std::mem::take(&mut self.wanted)
     }
 
-    /// Requests the lease of a record, unless this process holds it or has requested it. While the lock nodes have no
-    /// quorum, makes at most one such request per `QUORUM_RETRY`.
+    /// Requests the lease of a record, unless this process holds it or has requested it. While the
+    /// lock nodes have no quorum, makes at most one such request per `QUORUM_RETRY`.
     pub(in crate::engine) fn want(&mut self, key: StockKey, until: Instant, now: Instant) {
         let is_pausing = self.no_quorum_until.is_some_and(|until| now < until);
         if is_pausing || self.records.contains_key(&key) {
@@ -91,11 +93,11 @@ impl LeaseTable {
         self.request(key, 0, until, now);
     }
 
-    /// Decides whether a job runs under its lease, waits for it, or runs without it because the lock nodes have no
-    /// quorum.
+    /// Decides whether a job runs under its lease, waits for it, or runs without it because the
+    /// lock nodes have no quorum.
     ///
-    /// All jobs of a transaction must get the same `now`. No other transaction may be under way, because this call
-    /// gives up a lease whose turn is over.
+    /// All jobs of a transaction must get the same `now`. No other transaction may be under way,
+    /// because this call gives up a lease whose turn is over.
     pub(in crate::engine) fn admit(
         &mut self,
         key: StockKey,
@@ -113,8 +115,8 @@ impl LeaseTable {
         }
     }
 
-    /// Returns the lease of a record, and marks it as used. If the lease is lost or its turn is over, requests a new
-    /// lease and returns `None`.
+    /// Returns the lease of a record, and marks it as used. If the lease is lost or its turn is
+    /// over, requests a new lease and returns `None`.
     fn use_lease(&mut self, key: StockKey, until: Instant, now: Instant) -> Option<Lease> {
         let Some(State::Held(held)) = self.records.get_mut(&key) else {
             return None;
@@ -138,8 +140,8 @@ impl LeaseTable {
         Some(Lease::clone(&held.guard))
     }
 
-    /// Replaces a lost or stale lease: requests a new lease with a token above `fence_floor`. Does nothing if a request
-    /// for this record is already pending.
+    /// Replaces a lost or stale lease: requests a new lease with a token above `fence_floor`. Does
+    /// nothing if a request for this record is already pending.
     pub(in crate::engine) fn replace(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
         if !matches!(self.records.get(&key), Some(State::Requested { .. })) {
             if fence_floor > 0 {
@@ -179,8 +181,8 @@ impl LeaseTable {
         had_quorum != has_quorum
     }
 
-    /// Releases the leases that no transaction has used for a while. Keeps a new lease if a job needs it. No transaction
-    /// may be under way.
+    /// Releases the leases that no transaction has used for a while. Keeps a new lease if a job
+    /// needs it. No transaction may be under way.
     pub(in crate::engine) fn release_unused(
         &mut self,
         now: Instant,

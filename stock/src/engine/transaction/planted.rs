@@ -1,4 +1,5 @@
-//! The [`steps`] of a batch, with bugs that test suites must find and points at which tests can stop the process.
+//! The [`steps`] of a batch, with bugs that test suites must find and points at which tests can
+//! stop the process.
 //!
 //! This module exists only with the feature `failpoints`.
 
@@ -44,9 +45,9 @@ pub(super) async fn save(
     }
     let entries = steps::save(batch, transaction, changeset).await?;
     reached(batch, "written");
-    // For this injected bug, delay a quarter of the commits, so that log entries become visible out of order. The bug
-    // makes the change feed skip an entry, but only if a consumer reads while a newer entry is committed and this one
-    // is not.
+    // For this injected bug, delay a quarter of the commits, so that log entries become visible out
+    // of order. The bug makes the change feed skip an entry, but only if a consumer reads while a
+    // newer entry is committed and this one is not.
     if planted("changes-gaps-forgotten") && rand::random_ratio(1, 4) {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
@@ -80,8 +81,8 @@ fn reached(batch: &Batch<'_, '_>, moment: &str) {
     failpoint::reached(&format!("{repository}-{moment}"));
 }
 
-/// Whether to plant this bug: the process locks no row and compares no version, and compares fencing tokens only when
-/// it writes.
+/// Whether to plant this bug: the process locks no row and compares no version, and compares
+/// fencing tokens only when it writes.
 fn compares_at_write_time_only() -> bool {
     planted("redlocked-fence-at-write-only") || planted("redlocked-fence-ignored")
 }
@@ -102,7 +103,8 @@ async fn read_without_locks(
     Ok(Locked { rows, ..read })
 }
 
-/// Makes the writes replace any version whose token is not larger, like `UPDATE … WHERE fence <= ?`.
+/// Makes the writes replace any version whose token is not larger, like `UPDATE … WHERE fence <=
+/// ?`.
 async fn overwrite_newer_versions(
     transaction: &mut Transaction,
     writes: &mut Changeset,

@@ -9,15 +9,17 @@ use crate::store::{LockWait, StoreError};
 /// The most attempts for a batch of one job that conflicts with other transactions.
 const ATTEMPTS: u32 = 5;
 
-/// The most attempts for a batch of several jobs. Then the batch is split, and each half gets its own transaction.
+/// The most attempts for a batch of several jobs. Then the batch is split, and each half gets its
+/// own transaction.
 const ATTEMPTS_TOGETHER: u32 = 2;
 
 /// The longest pause before the second attempt. It grows with each attempt.
 const PAUSE_MS: u64 = 10;
 
 impl Batch<'_, '_> {
-    /// Returns the batches to run after this batch's transaction has failed: the same batch, or its two halves. If no
-    /// retry is left or can help, fails the jobs with `error` and returns no batch.
+    /// Returns the batches to run after this batch's transaction has failed: the same batch, or its
+    /// two halves. If no retry is left or can help, fails the jobs with `error` and returns no
+    /// batch.
     pub(super) async fn retry_after(mut self, error: &StoreError) -> Vec<Self> {
         tracing::debug!(error = %chain(error), requests = self.members.len(), "a transaction was rolled back");
         if error.is_denied() && self.remove_forwarded(error) {
@@ -63,8 +65,8 @@ impl Batch<'_, '_> {
         vec![second_half, self]
     }
 
-    /// Fails the forwarded jobs, so that their senders run them. Only these jobs need rights on the forwarding fence.
-    /// Returns whether there were any.
+    /// Fails the forwarded jobs, so that their senders run them. Only these jobs need rights on the
+    /// forwarding fence. Returns whether there were any.
     fn remove_forwarded(&mut self, error: &StoreError) -> bool {
         self.remove(|job| {
             job.forwarded
@@ -72,8 +74,8 @@ impl Batch<'_, '_> {
         })
     }
 
-    /// Lets transactions that have collided try again at different times. The commit loop never pauses, because all other
-    /// jobs of the instance wait behind it.
+    /// Lets transactions that have collided try again at different times. The commit loop never
+    /// pauses, because all other jobs of the instance wait behind it.
     async fn pause(&self) {
         if self.lock_wait == LockWait::Long {
             let pause = rand::random_range(0..=PAUSE_MS * u64::from(self.conflicts));

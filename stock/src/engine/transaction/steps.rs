@@ -17,8 +17,9 @@ pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreErr
     batch.store.begin().await
 }
 
-/// Locks the rows of all jobs, and reads what they need. A job leaves the batch if another transaction keeps its rows
-/// locked, if a newer lease has written its row, or if it was forwarded under another value of the fence.
+/// Locks the rows of all jobs, and reads what they need. A job leaves the batch if another
+/// transaction keeps its rows locked, if a newer lease has written its row, or if it was forwarded
+/// under another value of the fence.
 pub(super) async fn lock(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
@@ -51,8 +52,8 @@ pub(super) async fn lock(
     Ok(locked)
 }
 
-/// Removes the jobs that need a row which another transaction has locked. `free` are the rows that this transaction has
-/// locked.
+/// Removes the jobs that need a row which another transaction has locked. `free` are the rows that
+/// this transaction has locked.
 async fn remove_blocked(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
@@ -64,8 +65,9 @@ async fn remove_blocked(
     if keys.is_empty() {
         return Ok(());
     }
-    // The locking query did not return the rows of these keys. Each row is either locked by another transaction or does
-    // not exist. Read them again without locking, which returns only the rows that exist.
+    // The locking query did not return the rows of these keys. Each row is either locked by another
+    // transaction or does not exist. Read them again without locking, which returns only the rows
+    // that exist.
     let blocked = transaction.read_rows(&keys).await?;
     if !blocked.is_empty() {
         batch.meters.conflicts.increment(1);

@@ -25,7 +25,8 @@ pub(super) struct Found {
     /// The SKU of the row, if no variant has it yet.
     pub(super) new_sku: Option<Sku>,
     pub(super) record: Option<StockRecord>,
-    /// A product of the variant's records that is not the row's. Known only if the row creates a record or may regroup.
+    /// A product of the variant's records that is not the row's. Known only if the row creates a
+    /// record or may regroup.
     pub(super) other_product: Option<Id>,
 }
 
@@ -103,8 +104,9 @@ impl<'a> Batches<'a> {
 
 /// How many rows a batch has.
 ///
-/// SQLite writes each page that a transaction has changed, and new SKUs are spread over all pages of their index. With
-/// batches of a fixed size, each row of a large file would cost a page of its own.
+/// SQLite writes each page that a transaction has changed, and new SKUs are spread over all pages
+/// of their index. With batches of a fixed size, each row of a large file would cost a page of its
+/// own.
 fn size(database: &DatabaseUrl, rows: usize) -> usize {
     match database {
         DatabaseUrl::Sqlite(_) => (rows / 100).clamp(MAX_NEW_RECORDS, MAX_BATCH),

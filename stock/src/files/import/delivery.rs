@@ -1,7 +1,7 @@
 //! Plans the rows of a delivery, whose units are added to the stock.
 //!
-//! Each record gets one request, whose id follows from the delivery and the record. So the log shows which records are
-//! booked, and the database applies no booking twice.
+//! Each record gets one request, whose id follows from the delivery and the record. So the log
+//! shows which records are booked, and the database applies no booking twice.
 
 use std::collections::HashMap;
 
@@ -72,7 +72,8 @@ impl Booked {
     }
 }
 
-/// The rejection of a row whose record has got other units from this delivery. `booked` is their number, if it is known.
+/// The rejection of a row whose record has got other units from this delivery. `booked` is their
+/// number, if it is known.
 pub(super) fn other_quantity(
     row: &Row,
     booked: Option<Quantity>,
@@ -90,8 +91,9 @@ pub(super) fn other_quantity(
     row.problem(columns, Role::Quantity, cause)
 }
 
-/// The id of the request that books a delivery for a record. The delivery's own id may be too long, and have any
-/// characters. The ids of one delivery begin alike, which keeps them together in the database's index.
+/// The id of the request that books a delivery for a record. The delivery's own id may be too long,
+/// and have any characters. The ids of one delivery begin alike, which keeps them together in the
+/// database's index.
 ///
 /// NOTE: this must never change, or a later version would book a delivery again.
 pub(super) fn request_id(delivery: &Reference, key: StockKey) -> RequestId {

@@ -1,4 +1,5 @@
-//! Finds the records of a delivery that have an invalid row. Their other rows are only a part of the sum.
+//! Finds the records of a delivery that have an invalid row. Their other rows are only a part of
+//! the sum.
 
 use std::collections::HashMap;
 
@@ -8,14 +9,16 @@ use crate::domain::sku::Sku;
 use crate::files::error::Problem;
 use crate::files::read::columns::Columns;
 
-/// How rows name a variant. A SKU counts by itself too, because it may get its variant during the import.
+/// How rows name a variant. A SKU counts by itself too, because it may get its variant during the
+/// import.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Variant {
     Sku(Sku),
     Id(Id),
 }
 
-/// The first invalid line of each record. Without a warehouse, the line may be meant for any record of the variant.
+/// The first invalid line of each record. Without a warehouse, the line may be meant for any record
+/// of the variant.
 #[derive(Debug, Default)]
 pub(super) struct Incomplete(HashMap<(Variant, Option<Id>), u64>);
 

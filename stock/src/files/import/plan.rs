@@ -54,8 +54,8 @@ pub(crate) struct Plan {
     pub(super) stock: Quantity,
     /// Whether the variant gets the SKU of the row.
     pub(crate) names: bool,
-    /// Whether orders hold more than the row's quantity. Then the available units are removed, however many there are by
-    /// then.
+    /// Whether orders hold more than the row's quantity. Then the available units are removed,
+    /// however many there are by then.
     pub(super) is_short: bool,
     pub(crate) regroups: Option<Regrouping>,
     /// The units of a delivery. They are added to the stock that the record has by then.

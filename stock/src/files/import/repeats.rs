@@ -1,4 +1,5 @@
-//! Finds rows that repeat or contradict each other. It keeps hashes, so a row costs some dozen bytes.
+//! Finds rows that repeat or contradict each other. It keeps hashes, so a row costs some dozen
+//! bytes.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, Hash, RandomState};
@@ -11,7 +12,8 @@ use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::Row;
 
-/// The advice for rows with one SKU. Sums come last: they would sell the units of one article as another.
+/// The advice for rows with one SKU. Sums come last: they would sell the units of one article as
+/// another.
 pub(super) const ADVICE: &str = "If these are different articles, give each a SKU of its own. If it \
     is one article in several places, --repeats add adds up the quantities";
 
@@ -36,8 +38,8 @@ impl<T> Claims<T> {
         self.claims.push(Claim {
             subject: self.hasher.hash_one(&subject),
             line,
-            // Hash the subject together with the value. Then two subjects whose hashes collide never seem to have the
-            // same value.
+            // Hash the subject together with the value. Then two subjects whose hashes collide
+            // never seem to have the same value.
             value: self.hasher.hash_one((value, &subject)),
             detail,
         });
@@ -91,8 +93,8 @@ pub(super) struct Units {
 }
 
 impl Units {
-    /// Each row of an export has the stock of the whole record. In other files, a row without a count has its expected
-    /// units.
+    /// Each row of an export has the stock of the whole record. In other files, a row without a
+    /// count has its expected units.
     fn total(parts: &[Claim<Self>], columns: &Columns) -> Self {
         let parts = || parts.iter().map(|claim| claim.detail);
         let counted = parts().filter_map(|part| part.quantity);
@@ -185,8 +187,8 @@ impl Repeats {
         }
     }
 
-    /// The SKU of a row, if it was new in its first row. Another import can create it between two batches, and its rows
-    /// must still have one sum.
+    /// The SKU of a row, if it was new in its first row. Another import can create it between two
+    /// batches, and its rows must still have one sum.
     fn first_seen_as_new<'a>(&mut self, found: &'a Found) -> Option<&'a Sku> {
         let sku = found.row.name.sku.as_ref()?;
         let hash = self.new_skus.hasher().hash_one(sku);

@@ -35,7 +35,8 @@ pub(crate) struct Survey {
 pub(crate) struct Stock {
     /// The warehouses that have records.
     pub(crate) warehouses: BTreeSet<Id>,
-    /// The records with available units that are in a warehouse of the file, but in none of its rows.
+    /// The records with available units that are in a warehouse of the file, but in none of its
+    /// rows.
     pub(crate) absent: Vec<StockKey>,
     /// The words that name the first of them.
     pub(crate) first_absent: Option<String>,

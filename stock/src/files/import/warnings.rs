@@ -133,8 +133,8 @@ fn shipped_units(
     let shipments = match last_actions.get(&record.id) {
         Some(Operation::Reset) => return None,
         Some(_) => "units were shipped",
-        // The log no longer shows whether units of this record were shipped, because its old entries were deleted. So
-        // the warning says only "may".
+        // The log no longer shows whether units of this record were shipped, because its old
+        // entries were deleted. So the warning says only "may".
         None => "units may have been shipped",
     };
     let cause = format!(

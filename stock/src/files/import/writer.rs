@@ -1,7 +1,8 @@
-//! Applies the plans of a batch, in this order: new products, new records and SKUs, additions, resets, removals.
+//! Applies the plans of a batch, in this order: new products, new records and SKUs, additions,
+//! resets, removals.
 //!
-//! Each request is all or nothing. If the stock has changed since it was read and a row is rejected,
-//! the request is sent again without that row.
+//! Each request is all or nothing. If the stock has changed since it was read and a row is
+//! rejected, the request is sent again without that row.
 
 mod additions;
 
@@ -38,7 +39,8 @@ const REMOVAL_ATTEMPTS: u32 = 50;
 /// The quantities that the file has for records.
 type Counts = HashMap<StockKey, Quantity>;
 
-/// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`]. Applies each [`Outcome::Removed`].
+/// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`]. Applies each
+/// [`Outcome::Removed`].
 ///
 /// Returns the warnings that have come up only now.
 pub(super) async fn write(
@@ -192,7 +194,8 @@ async fn remove_all(
 
 /// Removes the units that are available at this moment, but takes no record below its count.
 ///
-/// An example: the file counts 2 of 10 units, and a cart holds 3. If that cart has just expired, 8 units go, not all 10.
+/// An example: the file counts 2 of 10 units, and a cart holds 3. If that cart has just expired, 8
+/// units go, not all 10.
 async fn remove_available(
     inventory: &Inventory,
     keys: &[StockKey],

@@ -108,8 +108,8 @@ impl<'a> Cells<'a> {
         (self.check_shape().is_err() || self.has_name()) && !self.is_row_of_sums()
     }
 
-    /// The variants that a row without a readable name may be meant for. If its cells are in wrong columns, or contain
-    /// further rows, any part of it may be a name.
+    /// The variants that a row without a readable name may be meant for. If its cells are in wrong
+    /// columns, or contain further rows, any part of it may be a name.
     fn guessed_names(&self) -> Vec<Name> {
         if !self.may_name_a_record() {
             return Vec::new();
@@ -153,8 +153,8 @@ impl<'a> Cells<'a> {
             quantity: quantity?,
             expected: expected?,
             committed: self.committed_share()?,
-            // Treat an unreadable number of unavailable (damaged or held back) units as absent. That number is used
-            // only for a warning, so it must not make the row invalid.
+            // Treat an unreadable number of unavailable (damaged or held back) units as absent.
+            // That number is used only for a warning, so it must not make the row invalid.
             unavailable: self.share(self.columns.unavailable()).unwrap_or(None),
         }))
     }
@@ -303,7 +303,8 @@ impl<'a> Cells<'a> {
         Ok(share.filter(|_| !self.has_subtracted_orders()))
     }
 
-    /// Whether the row's own figures show that its quantity leaves out open orders: 10 on hand, 2 reserved, quantity 8.
+    /// Whether the row's own figures show that its quantity leaves out open orders: 10 on hand, 2
+    /// reserved, quantity 8.
     fn has_subtracted_orders(&self) -> bool {
         let units = |position| Some(self.units(Some(position)).ok()??.get());
         let Some(on_hand) = self.columns.on_hand.and_then(units) else {

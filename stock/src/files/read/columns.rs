@@ -19,7 +19,8 @@ const LISTED: usize = 60;
 /// The name in `--column` for a quantity that leaves out the units of open orders.
 const AVAILABLE_UNITS: &str = "available";
 
-/// Follows the advice to name the column of quantities. An unknown header, such as `received`, may mean a delivery.
+/// Follows the advice to name the column of quantities. An unknown header, such as `received`, may
+/// mean a delivery.
 const SETS_COUNTS: &str =
     "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
@@ -92,7 +93,8 @@ pub(crate) struct Columns {
     is_named_available: bool,
     committed: Vec<usize>,
     unavailable: Vec<usize>,
-    /// A column of all units on hand, if the user has chosen an unknown column beside it as the quantity.
+    /// A column of all units on hand, if the user has chosen an unknown column beside it as the
+    /// quantity.
     pub(super) on_hand: Option<usize>,
     /// The column that says whether the other system counts an article, and its word for "no".
     pub(super) tracker: Option<(usize, &'static str)>,
@@ -195,7 +197,8 @@ impl Columns {
         self.is_named_available || self.quantity_is_one_of(AVAILABLE)
     }
 
-    /// Whether the SKU or the quantity has only a fallback header, such as `Inventory`. A title can have that word too.
+    /// Whether the SKU or the quantity has only a fallback header, such as `Inventory`. A title can
+    /// have that word too.
     pub(super) fn may_be_title(&self) -> bool {
         self.has_header(Role::Sku, FALLBACK_SKUS) || self.quantity_is_one_of(FALLBACK_LEVELS)
     }
@@ -316,7 +319,8 @@ impl Columns {
         match role {
             Role::Sku if has(SKUS) || has(&["variantid"]) => SKUS,
             Role::Sku => FALLBACK_SKUS,
-            // Ignore the id columns in a product list of Medusa or Shopify, because they hold the ids of that system.
+            // Ignore the id columns in a product list of Medusa or Shopify, because they hold the
+            // ids of that system.
             Role::VariantId | Role::ProductId if has(&["variantsku"]) => &[],
             Role::VariantId => &["variantid"],
             Role::ProductId => &["productid"],
@@ -325,14 +329,16 @@ impl Columns {
             Role::Quantity if has(LEVELS) => LEVELS,
             Role::Quantity => FALLBACK_LEVELS,
             Role::Expected if has(EXPECTED) => EXPECTED,
-            // `Expected` is the stock that a record should have before the import overwrites it. Use no column for it
-            // if the import reads only the available units from another system's file. That system's total also
-            // includes units that are not for sale, so it would not match the stock stored here.
+            // `Expected` is the stock that a record should have before the import overwrites it.
+            // Use no column for it if the import reads only the available units from another
+            // system's file. That system's total also includes units that are not for sale, so it
+            // would not match the stock stored here.
             Role::Expected if self.reads_available_units() && !has(ONLY_OF_EXPORT) => &[],
             Role::Expected if has(COUNTS) => LEVELS,
-            // The file was written by `stock export`, so its column `stock` shows each record's stock at the time of
-            // the export. If the new quantities come from another column, use `stock` as the value that the record
-            // should still have. The import then notices if the stock has changed since the export.
+            // The file was written by `stock export`, so its column `stock` shows each record's
+            // stock at the time of the export. If the new quantities come from another column, use
+            // `stock` as the value that the record should still have. The import then notices if
+            // the stock has changed since the export.
             Role::Expected if has(OF_EXPORT) => &["stock"],
             Role::Expected => &["onhandcurrent"],
         }

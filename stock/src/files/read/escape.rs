@@ -25,7 +25,8 @@ const ERRORS: [&str; 9] = [
 pub(crate) fn cell_of(sku: &str) -> Cow<'_, str> {
     let needs_mark = takes_mark(sku) && !is_digits(sku);
     let mark = if needs_mark { "'" } else { "" };
-    // Quote a SKU with a semicolon too. A spreadsheet may split the cell there, and run the rest as a formula.
+    // Quote a SKU with a semicolon too. A spreadsheet may split the cell there, and run the rest as
+    // a formula.
     if sku.contains([',', ';', '"']) {
         return format!("\"{mark}{}\"", sku.replace('"', "\"\"")).into();
     }

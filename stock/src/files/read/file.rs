@@ -18,7 +18,8 @@ pub(crate) struct StockFile {
     source: Source,
     pub(super) header: Header,
     pub(crate) options: Options,
-    /// The decimal mark that the values of a column show, by its position. `None` if they contradict each other.
+    /// The decimal mark that the values of a column show, by its position. `None` if they
+    /// contradict each other.
     decimals: HashMap<usize, Option<Decimal>>,
     /// How many rows are below the header.
     pub(crate) rows: usize,
@@ -81,7 +82,8 @@ impl StockFile {
         Ok(table)
     }
 
-    /// Counts the rows, and finds the decimal marks, the advice for rows without a SKU, and places that are not read.
+    /// Counts the rows, and finds the decimal marks, the advice for rows without a SKU, and places
+    /// that are not read.
     fn measure(&mut self) -> Result<(), FileError> {
         let mut table = self.table()?;
         let columns = &self.header.columns;

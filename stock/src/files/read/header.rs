@@ -25,7 +25,8 @@ pub(super) struct Header {
 impl Header {
     /// Without a header, the error describes the row that is most like one.
     ///
-    /// A row such as `SKU,Inventory` is a title if another header follows before the first quantity.
+    /// A row such as `SKU,Inventory` is a title if another header follows before the first
+    /// quantity.
     pub(super) fn find(source: &Source, options: &Options) -> Result<Self, FileError> {
         let first = Self::find_in(&(0..u64::MAX), source, options)?;
         if !first.columns.may_be_title() {

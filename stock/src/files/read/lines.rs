@@ -1,4 +1,5 @@
-//! The lines of a file as text. A reader can look ahead, because only later lines show where a row ends.
+//! The lines of a file as text. A reader can look ahead, because only later lines show where a row
+//! ends.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead as _, BufReader};
@@ -53,7 +54,8 @@ impl Lines {
                 return Ok(None);
             };
             let line = self.decoded(&bytes, number)?;
-            // Strip a byte order mark from every line, because concatenated files have one at the start of each part.
+            // Strip a byte order mark from every line, because concatenated files have one at the
+            // start of each part.
             let line = line.trim_start_matches(BYTE_ORDER_MARK);
             self.ahead
                 .push_back(line.trim_end_matches(END_OF_FILE).to_owned());
@@ -96,8 +98,8 @@ impl Lines {
     }
 
     fn decoded<'a>(&self, bytes: &'a [u8], number: u64) -> Result<&'a str, FileError> {
-        // Reject a decoded line that contains U+FFFD, because the decoder puts that character in place of bytes that it
-        // cannot read.
+        // Reject a decoded line that contains U+FFFD, because the decoder puts that character in
+        // place of bytes that it cannot read.
         let is_whole =
             |text: &&str| self.encoding == UTF_8 || !text.contains(char::REPLACEMENT_CHARACTER);
         let text = str::from_utf8(bytes).ok().filter(is_whole);

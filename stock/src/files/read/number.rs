@@ -18,7 +18,8 @@ const MARKS: [char; 2] = ['.', ','];
 /// Spreadsheets keep so many digits of a number, and replace the others by zeros.
 pub(crate) const KEPT_DIGITS: usize = 15;
 
-/// The largest exponent of a number that lacks its last digits. Spreadsheets round from 10^11 on, and in narrow columns.
+/// The largest exponent of a number that lacks its last digits. Spreadsheets round from 10^11 on,
+/// and in narrow columns.
 const MAX_PADDED_POWER: usize = 8;
 
 /// Why a cell is no whole number.
@@ -43,7 +44,8 @@ pub(super) enum NumberError {
     TooLarge,
 }
 
-/// Reads `1200`, `1 200`, `1200.0`, `1200,00`, `1,200.00`, `1.200,00` and `1.200E+03`. `1,200` needs the decimal mark.
+/// Reads `1200`, `1 200`, `1200.0`, `1200,00`, `1,200.00`, `1.200,00` and `1.200E+03`. `1,200`
+/// needs the decimal mark.
 pub(super) fn whole_number(cell: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
     if is_digits(cell) {
         return cell.parse().map_err(|_| NumberError::TooLarge);

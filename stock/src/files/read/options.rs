@@ -11,16 +11,18 @@ use crate::domain::operation::Id;
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
-    /// Add the quantities to the stock, as the delivery with this id. Without it, they replace the stock. A second import
-    /// with the same id adds nothing twice.
+    /// Add the quantities to the stock, as the delivery with this id. Without it, they replace the
+    /// stock. A second import with the same id adds nothing twice.
     #[arg(long, value_name = "ID", value_parser = delivery)]
     #[arg(conflicts_with_all = ["negative", "repeats", "absent", "below_committed", "create_only", "regroup"])]
     pub(crate) add: Option<Reference>,
-    /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
-    /// available=HEADER reads a quantity that leaves out the units of open orders.
+    /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME=
+    /// reads no such column. available=HEADER reads a quantity that leaves out the units of open
+    /// orders.
     #[arg(long, value_name = "NAME=HEADER")]
     pub(crate) column: Vec<NamedColumn>,
-    /// The number of a warehouse that the file names. A number alone is for rows without a warehouse.
+    /// The number of a warehouse that the file names. A number alone is for rows without a
+    /// warehouse.
     #[arg(long, value_name = "NAME=NUMBER")]
     pub(super) warehouse: Vec<NamedWarehouse>,
     /// The decimal mark, if a column with numbers like 1.200 does not show it: point or comma.
@@ -37,18 +39,21 @@ pub(crate) struct Options {
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "agree")]
     pub(super) repeats: Repeats,
-    /// What happens to available units of records that the file lacks, in its warehouses: keep or zero.
+    /// What happens to available units of records that the file lacks, in its warehouses: keep or
+    /// zero.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "keep")]
     pub(crate) absent: Absent,
-    /// What a quantity below the units of open orders does: reject the row, or zero the available units.
+    /// What a quantity below the units of open orders does: reject the row, or zero the available
+    /// units.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "refuse")]
     pub(crate) below_committed: BelowCommitted,
     /// Only create records, and leave those alone that exist.
     #[arg(long, conflicts_with = "absent")]
     pub(crate) create_only: bool,
-    /// Give existing variants the product_id of their rows, in all warehouses. The file then needs no quantities.
+    /// Give existing variants the product_id of their rows, in all warehouses. The file then needs
+    /// no quantities.
     #[arg(long)]
     pub(crate) regroup: bool,
 }

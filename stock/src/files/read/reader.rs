@@ -47,7 +47,8 @@ impl<'a> Rows<'a> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
             let cells = Cells::new(self.file, &row, self.seen.sum);
-            // Skip further copies of the header row, which printed lists and concatenated files contain.
+            // Skip further copies of the header row, which printed lists and concatenated files
+            // contain.
             if !cells.is_header() {
                 let entry = cells.entry();
                 self.seen.add(&cells, &entry);

@@ -16,7 +16,8 @@ pub(crate) struct Entry<T> {
     pub(crate) content: Result<Option<T>, Problem>,
     /// The record that the row names, also if it is invalid or has no quantity.
     pub(crate) name: Option<Name>,
-    /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any warehouse.
+    /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any
+    /// warehouse.
     pub(crate) guesses: Vec<Name>,
     /// A hash of all cells.
     pub(crate) text: u64,

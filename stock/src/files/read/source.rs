@@ -107,8 +107,8 @@ fn encoding_of(
         return Ok(encoding);
     }
     match named {
-        // Reject a single-byte encoding for a file that is valid UTF-8. Such an encoding accepts any bytes, and would
-        // turn `Ö` into `Ã–` without an error.
+        // Reject a single-byte encoding for a file that is valid UTF-8. Such an encoding accepts
+        // any bytes, and would turn `Ö` into `Ã–` without an error.
         Some(named) if named != UTF_8 && named.is_single_byte() && is_utf8_beyond_ascii(head) => {
             Err(FileError::IsUtf8(named.name()))
         }

@@ -1,6 +1,7 @@
 //! Splits lines into cells, in each of the ways in which programs write quotes.
 //!
-//! CSV libraries know one way, and accept anything: an unclosed quote takes all further rows with it.
+//! CSV libraries know one way, and accept anything: an unclosed quote takes all further rows with
+//! it.
 
 /// How a program writes quotes. Spaces around a quoted cell are padding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -9,7 +10,8 @@ pub(super) enum Style {
     Csv,
     /// It may also follow a backslash, as PHP and MySQL write it.
     Backslash,
-    /// It is written as it is. Only a quote before a delimiter or at the end of a line closes the cell.
+    /// It is written as it is. Only a quote before a delimiter or at the end of a line closes the
+    /// cell.
     Undoubled,
     /// A cell is plain text unless it is quoted properly within its line.
     Mixed,
@@ -56,7 +58,8 @@ impl Splitter {
         Ok(())
     }
 
-    /// Takes the first cell of a text. Returns the rest, which is empty or begins with the delimiter.
+    /// Takes the first cell of a text. Returns the rest, which is empty or begins with the
+    /// delimiter.
     fn take_cell<'a>(&mut self, text: &'a str) -> Result<&'a str, Stop> {
         let inside = match (&self.open, self.unpadded(text).strip_prefix('"')) {
             (Some(_), _) => text,

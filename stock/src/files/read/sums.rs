@@ -8,7 +8,8 @@ pub(super) const CAUSE: &str = "this looks like a row of sums; delete it, or lea
 pub(super) const WARNING: &str =
     "this may be a row of sums, because it has the total of the rows above; then delete it";
 
-/// NOTE: the export marks SKUs that are one of these, so a further label would make earlier exports invalid.
+/// NOTE: the export marks SKUs that are one of these, so a further label would make earlier exports
+/// invalid.
 const LABELS: [&str; 7] = [
     "total",
     "totals",

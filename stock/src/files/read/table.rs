@@ -1,7 +1,7 @@
 //! The rows of a file as cells of text.
 //!
-//! A row is read as CSV. If that fails or gives the wrong number of cells, the other styles of quotes are tried. The
-//! header decides which reading is right.
+//! A row is read as CSV. If that fails or gives the wrong number of cells, the other styles of
+//! quotes are tried. The header decides which reading is right.
 
 use super::columns::{Columns, Role};
 use super::lines::{Lines, MAX_ROW};
@@ -40,7 +40,8 @@ pub(super) enum Doubt {
     Repaired,
     /// No style gives cells that fit.
     Broken,
-    /// A quoted cell has lines that look like rows. If they are, this row has values of another one.
+    /// A quoted cell has lines that look like rows. If they are, this row has values of another
+    /// one.
     HoldsRows,
     /// Likewise, but it is less likely, or the values of this row are right in any case.
     MayHoldRows,
@@ -110,8 +111,9 @@ impl Table {
         }
         let is_misread = match row.doubt {
             Some(Doubt::Broken) => true,
-            // Try other quoting styles if a quoted cell of a tab-separated file seems to contain whole rows. Programs
-            // that write tabs often quote nothing, and real cells hardly ever contain a tab.
+            // Try other quoting styles if a quoted cell of a tab-separated file seems to contain
+            // whole rows. Programs that write tabs often quote nothing, and real cells hardly ever
+            // contain a tab.
             Some(Doubt::HoldsRows) if self.delimiter == '\t' => true,
             _ => !columns.can_read(row.cells.len()),
         };
@@ -121,7 +123,8 @@ impl Table {
         Ok(row)
     }
 
-    /// The next row in one style. `None` if its quotes are broken, or are not closed within so many lines.
+    /// The next row in one style. `None` if its quotes are broken, or are not closed within so many
+    /// lines.
     fn read(&mut self, style: Style, most_lines: usize) -> Result<Option<TextRow>, FileError> {
         let mut splitter = Splitter::new(self.delimiter, style);
         let mut length = 0;
@@ -156,8 +159,8 @@ impl Table {
         }
     }
 
-    /// The next row in another style than CSV. All styles that fit the header must agree on its values, and none of
-    /// these may contain a quote.
+    /// The next row in another style than CSV. All styles that fit the header must agree on its
+    /// values, and none of these may contain a quote.
     fn repaired(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
         let most_lines = self.lines_of_one_row(columns)?;
         let mut fitting = Vec::new();
@@ -187,7 +190,8 @@ impl Table {
         Ok(MAX_REPAIRED_LINES)
     }
 
-    /// Whether a quote at the start of one title and at the end of a later one has joined several rows.
+    /// Whether a quote at the start of one title and at the end of a later one has joined several
+    /// rows.
     fn rows_inside(
         &mut self,
         row: &TextRow,

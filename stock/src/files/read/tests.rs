@@ -37,8 +37,8 @@ fn read_as(
     columns: &[&str],
 ) -> Result<Vec<Row>, String> {
     let mut warehouses = vec!["Main Street=0".parse().unwrap(), "Depot=2".parse().unwrap()];
-    // Name the warehouses only for a file that mentions them. Remove zero bytes first, so that the search also works in
-    // UTF-16.
+    // Name the warehouses only for a file that mentions them. Remove zero bytes first, so that the
+    // search also works in UTF-16.
     if !String::from_utf8_lossy(bytes)
         .replace('\0', "")
         .contains("Street")

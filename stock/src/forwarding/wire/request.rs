@@ -88,8 +88,8 @@ enum WireIntent {
 }
 
 impl WireRequest {
-    /// Converts a request for a message. Omits `resident_access` and each change's `ended_at`, because requests of
-    /// clients neither change resident records nor expire holds.
+    /// Converts a request for a message. Omits `resident_access` and each change's `ended_at`,
+    /// because requests of clients neither change resident records nor expire holds.
     pub(in crate::forwarding) fn of(request: &Request) -> Self {
         let Request {
             request_id,

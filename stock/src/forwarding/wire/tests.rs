@@ -1,6 +1,8 @@
-//! Pins the texts that other versions read: the messages between instances, and what the database stores of a request.
+//! Pins the texts that other versions read: the messages between instances, and what the database
+//! stores of a request.
 //!
-//! NOTE: never edit a line of the files in `tests/`. Released versions send and store exactly these texts.
+//! NOTE: never edit a line of the files in `tests/`. Released versions send and store exactly these
+//! texts.
 
 use super::*;
 use crate::domain::hold::Held;

@@ -18,7 +18,8 @@ pub(super) struct Bindings {
 }
 
 impl Bindings {
-    /// Reads the bindings from the database, never from a cache. Adds those of lines with both a SKU and a variant.
+    /// Reads the bindings from the database, never from a cache. Adds those of lines with both a
+    /// SKU and a variant.
     pub(super) async fn read(store: &Store, lines: &[Line]) -> Result<Self, Error> {
         let with_sku = || lines.iter().filter(|line| line.sku.is_some());
         let mut skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
@@ -49,7 +50,8 @@ impl Bindings {
         unbound.collect::<HashSet<_>>().len()
     }
 
-    /// The key of each line. SKUs without a variant take one of the `free` ids, which has enough for all of them.
+    /// The key of each line. SKUs without a variant take one of the `free` ids, which has enough
+    /// for all of them.
     pub(super) fn keys(
         &mut self,
         lines: &[Line],

@@ -15,11 +15,13 @@ pub const MAX_NEW_RECORDS: usize = 1_000;
 pub struct NewRecord {
     /// The SKU. It is given to the variant, if that has none.
     pub sku: Option<String>,
-    /// The variant. The default is the variant of the SKU, or a free id of eleven digits for a new SKU.
+    /// The variant. The default is the variant of the SKU, or a free id of eleven digits for a new
+    /// SKU.
     pub variant_id: Option<u64>,
     /// The warehouse.
     pub warehouse_id: u64,
-    /// The product. The default is the product of the variant's other records, or else the id of the variant.
+    /// The product. The default is the product of the variant's other records, or else the id of
+    /// the variant.
     pub product_id: Option<u64>,
     /// The number of units. All of them are available.
     pub stock: u64,

@@ -10,10 +10,11 @@ use crate::domain::record::StockRecord;
 pub(super) struct Products(HashMap<Id, Id>);
 
 impl Products {
-    /// Takes the first product of each variant: from its `stored` records, oldest first, or else from the lines.
+    /// Takes the first product of each variant: from its `stored` records, oldest first, or else
+    /// from the lines.
     ///
-    /// A product that is the variant's own id is only the default. So if the records of a variant disagree, a product
-    /// that the shop has chosen wins.
+    /// A product that is the variant's own id is only the default. So if the records of a variant
+    /// disagree, a product that the shop has chosen wins.
     pub(super) fn new(stored: &[StockRecord], lines: &[Line], keys: &[StockKey]) -> Self {
         let stored = stored.iter().map(|record| (record.key, record.product_id));
         let named = keys.iter().zip(lines);

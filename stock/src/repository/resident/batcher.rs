@@ -39,8 +39,8 @@ impl<Q: Send + 'static, A: Send + 'static> Batcher<Q, A> {
     /// Returns the response of a batch that begins after this call.
     pub(super) async fn ask(&self, question: Q, size: usize) -> Result<A, RepositoryError> {
         let (caller, response) = oneshot::channel();
-        // Sending fails only if the task that runs the batches has ended. Ignore that here: the failed send drops
-        // `caller`, so the next line returns an error.
+        // Sending fails only if the task that runs the batches has ended. Ignore that here: the
+        // failed send drops `caller`, so the next line returns an error.
         let _ = self.0.send((question, size, caller));
         response.await.map_err(|_| RepositoryError::Overloaded)?
     }
@@ -58,8 +58,8 @@ async fn next_batch<Q, A>(
             batch.push((question, size, caller));
         }
         if waiting.is_empty() {
-            // Yield once, so that more callers can join this batch. Callers that got their responses together tend to
-            // ask again together, and each batch costs a round trip.
+            // Yield once, so that more callers can join this batch. Callers that got their
+            // responses together tend to ask again together, and each batch costs a round trip.
             tokio::task::yield_now().await;
         }
     }

@@ -37,8 +37,9 @@ pub(super) async fn carry_over(
     redis: &ResidentRedis,
     store: &Store,
 ) -> Result<(), RepositoryError> {
-    // Only the first version of this crate wrote a journal, so there usually is none. Look for one with just `XLEN` and
-    // `HGET`, so that the Redis user needs no permission for the commands that empty it.
+    // Only the first version of this crate wrote a journal, so there usually is none. Look for one
+    // with just `XLEN` and `HGET`, so that the Redis user needs no permission for the commands that
+    // empty it.
     let waiting: u64 = redis.ask(cmd("XLEN").arg(key("journal"))).await?;
     let counted: Option<String> = redis
         .ask(cmd("HGET").arg(key("state")).arg("backlog"))
@@ -116,8 +117,9 @@ async fn list_diverged(redis: &ResidentRedis) -> Result<(), RepositoryError> {
             }
             remove(redis, &kept, &settled).await?;
         }
-        // Also add the record itself to the list of rejections that `stock reconcile` shows. The record contradicted
-        // the database, so an operator must check it even if Redis has kept none of its requests.
+        // Also add the record itself to the list of rejections that `stock reconcile` shows. The
+        // record contradicted the database, so an operator must check it even if Redis has kept
+        // none of its requests.
         let mut list = cmd("XADD");
         list.arg(REFUSED).arg(&["*", "reason", &reason]);
         redis.ask::<()>(&list).await?;
@@ -186,9 +188,9 @@ async fn move_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), Repos
             let milliseconds = Place::parse(place).map_or(0, |place| place.milliseconds);
             add.arg(milliseconds).arg(id);
         }
-        // If Redis rejects the ids, for example because it is out of memory, drop the remaining ones so that the
-        // instance can still start. A retry with a dropped id is not written twice, because the database's log has the
-        // id too.
+        // If Redis rejects the ids, for example because it is out of memory, drop the remaining
+        // ones so that the instance can still start. A retry with a dropped id is not written
+        // twice, because the database's log has the id too.
         let is_rejected = !places.is_empty() && redis.ask::<()>(&add).await.is_err();
         if next == 0 || is_rejected {
             return redis.ask(cmd("UNLINK").arg(hash)).await;

@@ -66,7 +66,8 @@ fn request(fields: &HashMap<String, String>) -> Option<Request> {
         change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
         changes.push(change);
     }
-    // Read the epochs from the field names. `take.lua` adds one field for each record, named `<Redis key> <epoch>`.
+    // Read the epochs from the field names. `take.lua` adds one field for each record, named
+    // `<Redis key> <epoch>`.
     let epoch = |name: &String| name.split_once(' ')?.1.parse().ok();
     Some(Request {
         resident_access: ResidentAccess::InEpochs(fields.keys().filter_map(epoch).collect()),

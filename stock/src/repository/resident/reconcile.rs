@@ -44,8 +44,9 @@ impl Resident {
         &self,
         key: StockKey,
     ) -> Result<Option<Reconciliation>, RepositoryError> {
-        // Read Redis before the database, so that the row is at least as new as the copy in Redis. If the row is newer,
-        // `levels_at` finds the levels of the copy's version in the record's change log.
+        // Read Redis before the database, so that the row is at least as new as the copy in Redis.
+        // If the row is newer, `levels_at` finds the levels of the copy's version in the record's
+        // change log.
         let (seen, ordered) = self.redis.snapshot(key).await?;
         let row = self.row(key).await?;
         let Some(epoch) = row.resident_epoch else {
@@ -84,8 +85,9 @@ impl Resident {
                 .map(|logged| &logged.entry)
                 .find(|entry| entry.version == version)
         };
-        // The log may have no entry for `version`, for example if the record had never been changed at that point. In
-        // that case, use the levels from before the next change, which are the same.
+        // The log may have no entry for `version`, for example if the record had never been changed
+        // at that point. In that case, use the levels from before the next change, which are the
+        // same.
         let levels = entry(version)
             .map(|entry| entry.after)
             .or_else(|| Some(entry(version + 1)?.before));
@@ -94,8 +96,9 @@ impl Resident {
         Ok(levels.filter(|_| explains_present))
     }
 
-    /// Orders that were acknowledged, and that the database has rejected later, because a row was changed by hand. They stay
-    /// in the stream `product_stock:resident:refused` until a person deletes them.
+    /// Orders that were acknowledged, and that the database has rejected later, because a row was
+    /// changed by hand. They stay in the stream `product_stock:resident:refused` until a person
+    /// deletes them.
     ///
     /// # Errors
     ///

@@ -37,8 +37,8 @@ pub(super) const REFUSED: &str = "product_stock:resident:refused";
 /// The ids of the newest requests, by their time.
 pub(super) const REQUESTS: &str = "product_stock:resident:requests";
 
-/// How long the mark of a record lasts unless it is renewed. If the instance dies, the record can be loaded again after
-/// this time.
+/// How long the mark of a record lasts unless it is renewed. If the instance dies, the record can
+/// be loaded again after this time.
 pub(super) const MARK_MS: u64 = 2_000;
 
 /// The Redis of resident records.
@@ -127,7 +127,8 @@ impl ResidentRedis {
 
     /// Whether the server rejects orders now, for lack of memory.
     pub(super) async fn is_full(&self) -> bool {
-        // Probe with a write that changes nothing: `XX` only updates existing members, and no request has an empty id.
+        // Probe with a write that changes nothing: `XX` only updates existing members, and no
+        // request has an empty id.
         let mut probe = redis::cmd("ZADD");
         probe.arg(REQUESTS).arg(&["XX", "0", ""]);
         match self.ask::<()>(&probe).await {
@@ -236,8 +237,8 @@ impl ResidentRedis {
         self.ask(redis::cmd("XRANGE").arg(arguments)).await
     }
 
-    /// Replaces older rows in Redis, and removes orders from the stream, which are given in its order. Tells instances
-    /// that have copies of these records.
+    /// Replaces older rows in Redis, and removes orders from the stream, which are given in its
+    /// order. Tells instances that have copies of these records.
     pub(super) async fn sync(
         &self,
         rows: &[StockRecord],
@@ -264,7 +265,8 @@ impl ResidentRedis {
             .await
     }
 
-    /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more, or the record is marked.
+    /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more, or
+    /// the record is marked.
     pub(super) async fn load(
         &self,
         record: &StockRecord,
@@ -282,8 +284,8 @@ impl ResidentRedis {
         .await
     }
 
-    /// Marks records that are about to be released, or renews their marks. Their present epochs never take orders again.
-    /// Returns these epochs.
+    /// Marks records that are about to be released, or renews their marks. Their present epochs
+    /// never take orders again. Returns these epochs.
     pub(super) async fn mark(
         &self,
         keys: &[StockKey],
@@ -296,7 +298,8 @@ impl ResidentRedis {
             .collect())
     }
 
-    /// Removes the marks of records, and the hashes whose epochs have `ended`. Orders stay in the stream.
+    /// Removes the marks of records, and the hashes whose epochs have `ended`. Orders stay in the
+    /// stream.
     pub(super) async fn unmark(
         &self,
         keys: &[StockKey],

@@ -1,9 +1,10 @@
 //! Gives resident records back to the database.
 //!
-//! A *mark* in Redis ends the sale of a record, and keeps buyers from making it resident again. A request marks all its
-//! records at once, and renews the marks until it has ended.
+//! A *mark* in Redis ends the sale of a record, and keeps buyers from making it resident again. A
+//! request marks all its records at once, and renews the marks until it has ended.
 //!
-//! If the instance dies, the counts of pending units expire with the marks. So a missing count means that orders may wait.
+//! If the instance dies, the counts of pending units expire with the marks. So a missing count
+//! means that orders may wait.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -22,8 +23,8 @@ use crate::store::PageSize;
 const RENEWAL: Duration = Duration::from_millis(MARK_MS / 4);
 
 impl Resident {
-    /// Ends a record's residence: its orders are written, and every repository may change it again. False if it was not
-    /// resident. The next lock here makes it resident again.
+    /// Ends a record's residence: its orders are written, and every repository may change it again.
+    /// False if it was not resident. The next lock here makes it resident again.
     ///
     /// # Errors
     ///
@@ -39,7 +40,8 @@ impl Resident {
         Ok(was_resident)
     }
 
-    /// Ends the residence of every record, before another repository takes over. Returns their number.
+    /// Ends the residence of every record, before another repository takes over. Returns their
+    /// number.
     ///
     /// # Errors
     ///
@@ -71,15 +73,16 @@ impl Resident {
         Ok(self.redis.read(key).await?.epoch != Some(epoch))
     }
 
-    /// Ends the residence of these records, and does the work before a buyer can make one of them resident again.
+    /// Ends the residence of these records, and does the work before a buyer can make one of them
+    /// resident again.
     pub(crate) async fn while_released<T, E: From<RepositoryError>>(
         &self,
         keys: &[StockKey],
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        // If none of the records is resident (sold from Redis), just do the work, without marking them in Redis. A mark
-        // keeps orders for its record waiting, so a steady stream of calls that set marks would block those orders
-        // forever.
+        // If none of the records is resident (sold from Redis), just do the work, without marking
+        // them in Redis. A mark keeps orders for its record waiting, so a steady stream of calls
+        // that set marks would block those orders forever.
         if self.resident_rows(keys).await?.is_empty() {
             return work.await;
         }
@@ -101,14 +104,15 @@ impl Resident {
     async fn renew_marks(&self, keys: &[StockKey]) -> Infallible {
         loop {
             tokio::time::sleep(RENEWAL).await;
-            // Ignore a failed renewal. The mark may expire, and an order may move the record back into Redis. That is
-            // safe: the database rejects the caller's change to such a record, and the request is retried.
+            // Ignore a failed renewal. The mark may expire, and an order may move the record back
+            // into Redis. That is safe: the database rejects the caller's change to such a record,
+            // and the request is retried.
             let _ = self.redis.mark(keys).await;
         }
     }
 
-    /// Writes the orders of marked records, and ends their residence in one transaction. Returns the epochs that Redis
-    /// had of them.
+    /// Writes the orders of marked records, and ends their residence in one transaction. Returns
+    /// the epochs that Redis had of them.
     async fn end_residence(
         &self,
         keys: &[StockKey],
@@ -118,17 +122,18 @@ impl Resident {
             return Ok(HashMap::new());
         }
         let keys: Vec<_> = rows.iter().map(|row| row.record.key).collect();
-        // NOTE: mark the records in Redis again after reading the rows, which stops new orders for them. The caller has
-        // marked them already, but another request may have removed that mark. Redis must accept no order while the
-        // database takes a record back.
+        // NOTE: mark the records in Redis again after reading the rows, which stops new orders for
+        // them. The caller has marked them already, but another request may have removed that mark.
+        // Redis must accept no order while the database takes a record back.
         let epochs = self.redis.mark(&keys).await?;
         for key in &keys {
             self.residences.epochs.invalidate(key);
         }
         let in_redis = |row: &StockRow| epochs.get(&row.record.key).copied();
-        // Wait until the orders in Redis are written to the database. An epoch identifies one load of a record into
-        // Redis. If Redis and the rows have the same epochs, Redis knows which of these records have unwritten orders,
-        // so wait only for them. Otherwise wait for the orders of all records (`&[]`).
+        // Wait until the orders in Redis are written to the database. An epoch identifies one load
+        // of a record into Redis. If Redis and the rows have the same epochs, Redis knows which of
+        // these records have unwritten orders, so wait only for them. Otherwise wait for the orders
+        // of all records (`&[]`).
         if rows.iter().all(|row| in_redis(row) == row.resident_epoch) {
             self.sync.written(&keys, WRITE_BACK).await?;
         } else {

@@ -25,7 +25,8 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// How long an order that finds too few units waits until pending orders are written.
 const REJECTION_WAIT: Duration = Duration::from_secs(1);
 
-/// How long a new order waits for the search of the log. Redis takes orders without the database, too.
+/// How long a new order waits for the search of the log. Redis takes orders without the database,
+/// too.
 const SEARCH: Duration = Duration::from_secs(2);
 
 impl Resident {
@@ -47,8 +48,9 @@ impl Resident {
                 RepositoryError::ResidentUnavailable { .. } | RepositoryError::Rejected(_) => true,
                 error => matches!(error, RepositoryError::Store(StoreError::Conflict(_))),
             };
-            // If a response from Redis was lost, Redis may have placed the order. So remember that error in `lost`, and
-            // retry until the deadline, whatever errors follow. Only a success or a rejection shows what happened.
+            // If a response from Redis was lost, Redis may have placed the order. So remember that
+            // error in `lost`, and retry until the deadline, whatever errors follow. Only a success
+            // or a rejection shows what happened.
             match error {
                 error @ RepositoryError::ResidentUnknown { .. } => lost = Some(error),
                 error if lost.is_none() && (!passes || Instant::now() >= until) => {
@@ -67,8 +69,9 @@ impl Resident {
 
     async fn attempt(&self, request: &Request) -> Verdict {
         let id = &request.request_id;
-        // A request that runs in the database first claims its id in Redis, so that no order can use the same id
-        // meanwhile. A request that unlocks an expired hold skips the claim, because no order can have its id.
+        // A request that runs in the database first claims its id in Redis, so that no order can
+        // use the same id meanwhile. A request that unlocks an expired hold skips the claim,
+        // because no order can have its id.
         let is_expiry = request
             .changes
             .iter()
@@ -87,9 +90,9 @@ impl Resident {
         let claim = loop {
             match self.redis.claim(id).await? {
                 Some(claim) => break claim,
-                // The claim failed, because an order that waits in Redis has the same id. Wait until that order is
-                // written to the database, and claim again. The database then finds the id in its log, and rejects this
-                // request.
+                // The claim failed, because an order that waits in Redis has the same id. Wait
+                // until that order is written to the database, and claim again. The database then
+                // finds the id in its log, and rejects this request.
                 None => self.settle(self.patience).await?,
             }
         };
@@ -106,9 +109,10 @@ impl Resident {
 
     /// Places an order in Redis.
     async fn order(&self, request: &Request) -> Verdict {
-        // If a record was recently sold out, first ask Redis whether it still is. The empty text makes `take` check the
-        // stock without placing the order. This saves a database query for each buyer of a sold-out record: `reject`
-        // checks whether the request is a retry, so the same check below is skipped.
+        // If a record was recently sold out, first ask Redis whether it still is. The empty text
+        // makes `take` check the stock without placing the order. This saves a database query for
+        // each buyer of a sold-out record: `reject` checks whether the request is a retry, so the
+        // same check below is skipped.
         if request
             .changes
             .iter()
@@ -121,8 +125,9 @@ impl Resident {
                 return self.reject(request, &rows).await;
             }
         }
-        // Before placing the order, look up its id in the database's log to see whether it is a retry. Redis checks ids
-        // too, but it may have lost some, and it never sees requests that bypass it.
+        // Before placing the order, look up its id in the database's log to see whether it is a
+        // retry. Redis checks ids too, but it may have lost some, and it never sees requests that
+        // bypass it.
         if let Ok(Ok(true)) = tokio::time::timeout(SEARCH, self.is_logged(request)).await {
             return self.replay_from_log(request).await;
         }
@@ -185,7 +190,8 @@ impl Resident {
         records_after(request, rows).and(Err(again().into()))
     }
 
-    /// Makes sure that Redis knows all units of records that have too few. False if Redis has the newest rows already.
+    /// Makes sure that Redis knows all units of records that have too few. False if Redis has the
+    /// newest rows already.
     async fn refresh(&self, shares: &[Share], rows: &[CachedRow]) -> Result<bool, RepositoryError> {
         let has_too_few = |(share, row): &(&Share, &CachedRow)| {
             row.promised()
@@ -194,9 +200,10 @@ impl Resident {
         let short: Vec<_> = shares.iter().zip(rows).filter(has_too_few).collect();
         let mut keys: Vec<_> = short.iter().map(|(share, _)| share.key).collect();
         if short.iter().any(|(_, row)| row.pending > 0) {
-            // A record seems to have too few units, and has pending orders that Redis has not yet seen written. Such an
-            // order can be subtracted twice for a moment: in the row from the database, and in `pending`. So wait until
-            // these orders are written, and let the caller try again.
+            // A record seems to have too few units, and has pending orders that Redis has not yet
+            // seen written. Such an order can be subtracted twice for a moment: in the row from the
+            // database, and in `pending`. So wait until these orders are written, and let the
+            // caller try again.
             return Ok(self.sync.written(&keys, REJECTION_WAIT).await.is_ok());
         }
         keys.retain(|key| self.residences.may_refresh(*key));
@@ -213,8 +220,9 @@ impl Resident {
     /// The response to an order whose id Redis knows. Frees the id if its request was rejected.
     async fn first_response(&self, request: &Request) -> Verdict {
         let id = &request.request_id;
-        // NOTE: ask Redis about the id before searching the database's log. An order moves from Redis to the log. If
-        // the log were read first, an order that moves between the two reads would be found in neither place.
+        // NOTE: ask Redis about the id before searching the database's log. An order moves from
+        // Redis to the log. If the log were read first, an order that moves between the two reads
+        // would be found in neither place.
         let id_use = self.redis.id_use(id).await?;
         if id_use == IdUse::Waiting {
             self.settle(self.patience).await?;
@@ -252,8 +260,9 @@ impl Resident {
             }))
             .await?;
         if let Err(error) = self.redis.sync(&answer.records, &[]).await {
-            // The change is committed, and only the copy in Redis is outdated. So just log the failure. The copy is
-            // refreshed from the database when it has too few units for an order.
+            // The change is committed, and only the copy in Redis is outdated. So just log the
+            // failure. The copy is refreshed from the database when it has too few units for an
+            // order.
             tracing::warn!(
                 error = %chain(&error),
                 "Redis does not have the newest rows"

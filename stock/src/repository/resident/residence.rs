@@ -1,8 +1,9 @@
 //! Makes records resident. `release` gives them back to the database.
 //!
-//! An epoch is the time from one load of a record to the next. The row in the database has its number, and so has the
-//! hash in Redis. Scripts reject other epochs. Before a record is loaded or released, the database gets all its orders.
-//! Both raise the fence of the row, so that no writer that has read the row before can write over it.
+//! An epoch is the time from one load of a record to the next. The row in the database has its
+//! number, and so has the hash in Redis. Scripts reject other epochs. Before a record is loaded or
+//! released, the database gets all its orders. Both raise the fence of the row, so that no writer
+//! that has read the row before can write over it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -58,7 +59,8 @@ impl Residences {
 }
 
 impl Resident {
-    /// The record with the units that Redis has promised. If the record is not resident, it comes from the database.
+    /// The record with the units that Redis has promised. If the record is not resident, it comes
+    /// from the database.
     pub(super) async fn promised(&self, key: StockKey) -> Result<StockRecord, RepositoryError> {
         let until = Instant::now() + self.patience;
         while Instant::now() < until {
@@ -69,7 +71,8 @@ impl Resident {
                 }
             }
             let epoch = match self.epoch(key).await {
-                // Start over, because another instance has meanwhile moved the record into or out of Redis.
+                // Start over, because another instance has meanwhile moved the record into or out
+                // of Redis.
                 Err(RepositoryError::Store(StoreError::Conflict(_))) => continue,
                 epoch => epoch?,
             };
@@ -101,9 +104,10 @@ impl Resident {
             if let Some(epoch) = self.residences.epochs.get(&key) {
                 return Ok(epoch);
             }
-            // NOTE: read the database row before Redis. An instance that loads the record writes a new epoch (the id of
-            // that load) to Redis first, and commits it to the row afterwards. If Redis were read first, the row could
-            // show an epoch that Redis seems to have lost. This call would load the record again while it takes orders.
+            // NOTE: read the database row before Redis. An instance that loads the record writes a
+            // new epoch (the id of that load) to Redis first, and commits it to the row afterwards.
+            // If Redis were read first, the row could show an epoch that Redis seems to have lost.
+            // This call would load the record again while it takes orders.
             let row = self.row(key).await?;
             let seen = self.redis.read(key).await?;
             if seen.is_leaving {
@@ -124,19 +128,19 @@ impl Resident {
         }
     }
 
-    /// Makes a record resident in a new epoch; the row is as the caller has read it. Scripts reject the old epoch, so no
-    /// order can join those that are written first.
+    /// Makes a record resident in a new epoch; the row is as the caller has read it. Scripts reject
+    /// the old epoch, so no order can join those that are written first.
     async fn load(&self, row: &StockRow) -> Result<u64, RepositoryError> {
         let key = row.record.key;
         if row.resident_epoch.is_some() {
             tracing::info!(%key, "a resident record is loaded from the database again");
-            // The row says that the record is in Redis, but Redis has no usable copy. Without that copy, Redis cannot
-            // tell whether the record has unwritten orders. So wait until the orders of all records (`&[]`) are in the
-            // database.
+            // The row says that the record is in Redis, but Redis has no usable copy. Without that
+            // copy, Redis cannot tell whether the record has unwritten orders. So wait until the
+            // orders of all records (`&[]`) are in the database.
             self.sync.written(&[], WRITE_BACK).await?;
         } else {
-            // The row says that the record is not in Redis. A Redis that was restored from a backup may have orders for
-            // it anyway, so wait until those are in the database.
+            // The row says that the record is not in Redis. A Redis that was restored from a backup
+            // may have orders for it anyway, so wait until those are in the database.
             self.sync.written(&[key], WRITE_BACK).await?;
         }
         let epoch = rand::random_range(1..=MAX_INTEGER);
@@ -146,8 +150,8 @@ impl Resident {
         Ok(epoch)
     }
 
-    /// Changes the residence of rows, unless another instance has done so for one of them since the caller read it.
-    /// They must be sorted by key.
+    /// Changes the residence of rows, unless another instance has done so for one of them since the
+    /// caller read it. They must be sorted by key.
     pub(super) async fn change_rows(
         &self,
         rows: &[StockRow],
@@ -159,9 +163,9 @@ impl Resident {
             return Err(error);
         }
         match transaction.commit().await {
-            // The response to COMMIT was lost, so the row may or may not have changed. Report a plain failure instead
-            // of an unknown outcome. No order can depend on this commit, because orders use a new epoch only after the
-            // row is known to have it.
+            // The response to COMMIT was lost, so the row may or may not have changed. Report a
+            // plain failure instead of an unknown outcome. No order can depend on this commit,
+            // because orders use a new epoch only after the row is known to have it.
             Err(StoreError::Unknown(error)) => Err((*error).into()),
             committed => Ok(committed?),
         }
@@ -182,9 +186,10 @@ impl Resident {
         let mut writes = Vec::with_capacity(rows.len());
         for row in rows {
             if let Some(epoch) = resident_epoch {
-                // Copy the row to Redis under the new epoch, replacing whichever epoch Redis has. If this instance
-                // stalls until the database ends its transaction, it may overwrite another instance's newer copy. That
-                // is safe: the transaction cannot commit, so the row never gets this epoch, and no order uses it.
+                // Copy the row to Redis under the new epoch, replacing whichever epoch Redis has.
+                // If this instance stalls until the database ends its transaction, it may overwrite
+                // another instance's newer copy. That is safe: the transaction cannot commit, so
+                // the row never gets this epoch, and no order uses it.
                 let seen = self.redis.read(row.record.key).await?.epoch;
                 if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
                     return Err(Cause::ResidenceChanged.into());
@@ -201,8 +206,8 @@ impl Resident {
     }
 }
 
-/// Warns if the row was resident, and Redis had no epoch of the record. Call it only after the row has been changed: until
-/// then, another instance may just have released the record.
+/// Warns if the row was resident, and Redis had no epoch of the record. Call it only after the row
+/// has been changed: until then, another instance may just have released the record.
 pub(super) fn warn_if_lost(row: &StockRow, epoch_in_redis: Option<u64>) {
     if row.resident_epoch.is_some() && epoch_in_redis.is_none() {
         tracing::warn!(

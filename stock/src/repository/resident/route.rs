@@ -38,8 +38,9 @@ impl Route {
     }
 
     fn of_changes(request: &Request) -> Self {
-        // Let Redis decide a change only if it locks units and has neither an expected version nor a note. Redis does
-        // not know a record's next version while orders wait to be written, and its queue of orders stores no notes.
+        // Let Redis decide a change only if it locks units and has neither an expected version nor
+        // a note. Redis does not know a record's next version while orders wait to be written, and
+        // its queue of orders stores no notes.
         let fits_the_stream = |change: &Change| {
             change.operation == Operation::Lock
                 && change.version.is_none()
@@ -58,14 +59,16 @@ impl Route {
         }
     }
 
-    /// The stream carries the lock of a whole order as a basket. So a lock that does more needs the database.
+    /// The stream carries the lock of a whole order as a basket. So a lock that does more needs the
+    /// database.
     async fn of_whole_lock(request: &Request, store: &Store) -> Result<Self, StoreError> {
         let holds = store.holds_for(request).await?;
         if holds.is_empty() {
             return Ok(Self::Redis);
         }
-        // The order already has holds, so this request may be a retry of the lock that created them. Look up its id in
-        // the database's log, because Redis does not know the id of a lock that was applied in the database.
+        // The order already has holds, so this request may be a retry of the lock that created
+        // them. Look up its id in the database's log, because Redis does not know the id of a lock
+        // that was applied in the database.
         let id = std::slice::from_ref(&request.request_id);
         if !store.find_requests(id).await?.is_empty() {
             return Ok(Self::Logged);

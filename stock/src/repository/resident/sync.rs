@@ -1,10 +1,10 @@
 //! The sync task: it writes the orders of the stream to the database, and updates Redis.
 //!
-//! Orders are written through the normal repository, with their own request ids. So each is written only once, even if
-//! several instances try. The lease only saves work.
+//! Orders are written through the normal repository, with their own request ids. So each is written
+//! only once, even if several instances try. The lease only saves work.
 //!
-//! The task may have read an order just before Redis lost it. If the record has a new epoch by then, the task drops the
-//! order, because Redis may have sold its units again.
+//! The task may have read an order just before Redis lost it. If the record has a new epoch by
+//! then, the task drops the order, because Redis may have sold its units again.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,13 +32,15 @@ use crate::store::conflict::Cause;
 /// The lease of the instance that writes orders.
 const LEASE: &str = "lock:product_stock:resident:sync";
 
-/// How long the lease lasts unless it is renewed. If its instance dies, another one writes orders after this time.
+/// How long the lease lasts unless it is renewed. If its instance dies, another one writes orders
+/// after this time.
 const LEASE_TIME: Duration = Duration::from_secs(2);
 
 /// The most orders that are written at once.
 const ORDERS: usize = 1_000;
 
-/// How often the task looks for orders of other instances: usually, and while a caller waits for them.
+/// How often the task looks for orders of other instances: usually, and while a caller waits for
+/// them.
 const IDLE: Duration = Duration::from_millis(50);
 const ASKED: Duration = Duration::from_millis(2);
 
@@ -48,7 +50,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// How often the task asks for the lease while another instance has it.
 const RETRY: Duration = Duration::from_millis(20);
 
-/// How long an order waits for its record. If the record is stuck, other orders go on, and it is tried again.
+/// How long an order waits for its record. If the record is stuck, other orders go on, and it is
+/// tried again.
 const WAIT: Duration = Duration::from_secs(1);
 
 /// Writes the orders of the stream to the database.
@@ -75,8 +78,8 @@ struct Unwritten {
 }
 
 impl Unwritten {
-    /// Whether the database has all orders of these records up to `newest`, which was in the stream at `since`. Without
-    /// records, whether it has all orders.
+    /// Whether the database has all orders of these records up to `newest`, which was in the stream
+    /// at `since`. Without records, whether it has all orders.
     fn has_none(&self, keys: &[StockKey], newest: Place, since: Instant) -> bool {
         let is_whole = self.orders.len() < ORDERS
             || self
@@ -120,8 +123,8 @@ impl SyncTask {
         self.stop.cancel();
     }
 
-    /// Waits until the database has the orders that the stream has now for these records, or all orders if no records
-    /// are given. They are written without waiting for the lag.
+    /// Waits until the database has the orders that the stream has now for these records, or all
+    /// orders if no records are given. They are written without waiting for the lag.
     ///
     /// # Errors
     ///
@@ -136,9 +139,10 @@ impl SyncTask {
             return Ok(());
         };
         if !pending.uncounted.is_empty() {
-            // For the `uncounted` records, Redis lacks the counter of units in unwritten orders. That counter expires
-            // if an instance dies while it moves the record out of Redis, but the orders stay. So assume that such a
-            // record has unwritten orders if its row says that it is still in Redis.
+            // For the `uncounted` records, Redis lacks the counter of units in unwritten orders.
+            // That counter expires if an instance dies while it moves the record out of Redis, but
+            // the orders stay. So assume that such a record has unwritten orders if its row says
+            // that it is still in Redis.
             let rows = self.writer.store().read_many(&pending.uncounted).await?;
             let resident = rows.iter().filter(|row| row.resident_epoch.is_some());
             pending.keys.extend(resident.map(|row| row.record.key));
@@ -168,8 +172,8 @@ impl SyncTask {
                         "cannot move resident orders from Redis to the database"
                     );
                 }
-                // Release the lease, so that another instance can write the orders. That instance may still reach the
-                // database.
+                // Release the lease, so that another instance can write the orders. That instance
+                // may still reach the database.
                 state.release().await;
             }
             has_failed = outcome.is_err();
@@ -192,7 +196,8 @@ impl SyncTask {
         self.unwritten.receiver_count() > 0
     }
 
-    /// Writes the oldest orders, if it is time and no other instance does so. False if there was nothing to do.
+    /// Writes the oldest orders, if it is time and no other instance does so. False if there was
+    /// nothing to do.
     async fn round(&self, state: &mut State) -> Result<bool, RepositoryError> {
         let at = Instant::now();
         state.is_draining |= self.redis.was_full();
@@ -203,16 +208,17 @@ impl SyncTask {
         }
         if !self.is_due(waiting, &mut state.waiting_since) && !state.is_draining {
             if !self.lag.is_zero() {
-                // The orders are not due yet, because the configured `lag` lets them wait in Redis. Meanwhile release
-                // the lease that makes this instance their writer, because another instance may need to write them
-                // sooner.
+                // The orders are not due yet, because the configured `lag` lets them wait in Redis.
+                // Meanwhile release the lease that makes this instance their writer, because
+                // another instance may need to write them sooner.
                 state.release().await;
             }
             return Ok(false);
         }
-        // Normally only the instance with the lease writes orders to the database. While Redis is out of memory
-        // (`is_draining`), write without the lease, because a full Redis that also serves the locks cannot grant it.
-        // That is safe: request ids keep an order from being written twice, and the lease only avoids duplicate work.
+        // Normally only the instance with the lease writes orders to the database. While Redis is
+        // out of memory (`is_draining`), write without the lease, because a full Redis that also
+        // serves the locks cannot grant it. That is safe: request ids keep an order from being
+        // written twice, and the lease only avoids duplicate work.
         let is_writer = state.lock(&self.redlock).await || state.is_draining;
         if !is_writer && !self.is_asked() {
             return Ok(false);
@@ -302,8 +308,8 @@ impl SyncTask {
         }
     }
 
-    /// Applies an order, and returns its records. Drops the order if the stream no longer has it and one of its records
-    /// has a new epoch, because Redis may have sold its units again.
+    /// Applies an order, and returns its records. Drops the order if the stream no longer has it
+    /// and one of its records has a new epoch, because Redis may have sold its units again.
     async fn apply(
         &self,
         place: Place,
@@ -313,11 +319,12 @@ impl SyncTask {
             Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
             outcome => return Ok(outcome?.records),
         }
-        // The database has rejected the order, because one of its records was loaded into Redis again, under a new
-        // epoch, since the order was placed. If Redis still has the order, as after a restore from a backup, apply it
-        // under the rows' current epochs.
-        // NOTE: read the rows before asking Redis. Otherwise Redis could lose the order and reload the record between
-        // the two reads, and the order would take units that Redis is selling again.
+        // The database has rejected the order, because one of its records was loaded into Redis
+        // again, under a new epoch, since the order was placed. If Redis still has the order, as
+        // after a restore from a backup, apply it under the rows' current epochs.
+        // NOTE: read the rows before asking Redis. Otherwise Redis could lose the order and reload
+        // the record between the two reads, and the order would take units that Redis is selling
+        // again.
         let rows = self.writer.store().read_many(&request.keys()).await?;
         if self.redis.has_order(place).await? {
             let mut request = request.clone();
@@ -338,7 +345,8 @@ struct State {
     tried_at: Option<Instant>,
     /// Since when the stream has not been empty.
     waiting_since: Option<Instant>,
-    /// Whether Redis has run out of memory since the stream was last empty. Orders have no lag then.
+    /// Whether Redis has run out of memory since the stream was last empty. Orders have no lag
+    /// then.
     is_draining: bool,
 }
 

@@ -40,8 +40,8 @@ pub(super) fn router() -> OpenApiRouter<App> {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChangesQuery {
-    /// The `next_cursor` of the previous response. 0 is the cursor before the first change: it gets 410 once the log has
-    /// been pruned.
+    /// The `next_cursor` of the previous response. 0 is the cursor before the first change: it
+    /// gets 410 once the log has been pruned.
     #[param(pattern = "^[0-9]+(,[0-9]+-[0-9]+)*$", example = "0")]
     after: Option<String>,
     /// How many seconds to wait for a change, at most 60.
@@ -52,10 +52,11 @@ pub(super) struct ChangesQuery {
 
 /// Get every change once, each record in the order of its versions
 ///
-/// Without `after` the response has only the newest cursor. Get it, read all records, and continue from there at any
-/// instance. The response is 410 if a change after the cursor was pruned. If `Accept` prefers `text/event-stream` to JSON,
-/// the response is an endless stream. The data of each event is such a response, and its id is the cursor. Browsers send
-/// it as `Last-Event-ID` when they reconnect.
+/// Without `after` the response has only the newest cursor. Get it, read all records, and continue
+/// from there at any instance. The response is 410 if a change after the cursor was pruned. If
+/// `Accept` prefers `text/event-stream` to JSON, the response is an endless stream. The data of
+/// each event is such a response, and its id is the cursor. Browsers send it as `Last-Event-ID`
+/// when they reconnect.
 #[utoipa::path(
     get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
     responses((status = 200, description = "The next changes, at most 1,000",
@@ -79,7 +80,8 @@ async fn read_changes(
     let later = stream::unfold(
         (app, feed, first.next.clone()),
         async |(app, feed, cursor)| {
-            // End the stream on an error. The client then reconnects, and gets the error as a normal response.
+            // End the stream on an error. The client then reconnects, and gets the error as a
+            // normal response.
             let delivery = feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
             let cursor = delivery.next.clone();
             (!app.closing.is_cancelled()).then_some((delivery, (app, feed, cursor)))
@@ -94,7 +96,8 @@ async fn read_changes(
         .into_response())
 }
 
-/// The cursor of a request. A browser that reconnects repeats its first URL, so the header comes first.
+/// The cursor of a request. A browser that reconnects repeats its first URL, so the header comes
+/// first.
 fn cursor(headers: &HeaderMap, query: &ChangesQuery) -> Result<Option<ChangeCursor>, Problem> {
     let (name, text) = match (headers.get("last-event-id"), &query.after) {
         (Some(header), _) => ("Last-Event-ID", header.to_str().unwrap_or_default()),

@@ -35,8 +35,9 @@ impl CheckedInUrl for NewRecord {
 
 /// Create a record
 ///
-/// Can be retried safely. If the record exists with another product, or was created with another stock, nothing changes
-/// (`already_exists`). If the log no longer has the creation, only the product is compared.
+/// Can be retried safely. If the record exists with another product, or was created with another
+/// stock, nothing changes (`already_exists`). If the log no longer has the creation, only the
+/// product is compared.
 #[utoipa::path(
     put, path = "/v1/stocks/{variant_id}/{warehouse_id}", tag = "stocks", params(RecordPath), request_body = NewRecord,
     responses(
@@ -82,7 +83,8 @@ impl CheckedInUrl for NewRecords {
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
 pub(super) struct RecordLine {
-    /// At most 128 bytes, without control characters or outer spaces. It is given to the variant, if that has none.
+    /// At most 128 bytes, without control characters or outer spaces. It is given to the variant,
+    /// if that has none.
     #[schema(min_length = 1, max_length = 128)]
     sku: Option<String>,
     /// The default is the variant of the SKU, or a free id of eleven digits for a new SKU.
@@ -124,8 +126,8 @@ pub(super) struct CreatedRecords {
 
 /// Create records, all or nothing
 ///
-/// Can be retried safely, like the creation of a single record. It also gives a SKU to a variant that has none. A SKU or
-/// a variant that is bound otherwise is `already_exists`.
+/// Can be retried safely, like the creation of a single record. It also gives a SKU to a variant
+/// that has none. A SKU or a variant that is bound otherwise is `already_exists`.
 #[utoipa::path(
     post, path = "/v1/stocks", tag = "stocks", request_body = NewRecords,
     responses((status = 200, description = "The records, new or unchanged", body = CreatedRecords))

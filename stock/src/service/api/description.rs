@@ -59,7 +59,8 @@ pub(super) fn to_json(description: &OpenApi) -> Value {
     description
 }
 
-/// Gives each field the example for its name, unless it has its own. Many responses share their field names.
+/// Gives each field the example for its name, unless it has its own. Many responses share their
+/// field names.
 fn add_examples(schema: &mut Value, examples: &Value) {
     for (name, field) in schema
         .get_mut("properties")

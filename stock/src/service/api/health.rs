@@ -31,8 +31,8 @@ pub(super) struct Alive {
     status: &'static str,
 }
 
-/// The instance can serve requests. The path needs no token, so the response has only parts and states, without
-/// addresses.
+/// The instance can serve requests. The path needs no token, so the response has only parts and
+/// states, without addresses.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Ready {
     /// `ready`, or `degraded` if there are problems.
@@ -61,9 +61,9 @@ async fn is_alive() -> Json<Alive> {
 
 /// Readiness
 ///
-/// Checks the database and, if needed, the lock nodes, for a second at most. Without a quorum of lock nodes the
-/// instance sells under row locks. So it stays ready, and reports `degraded`. It also reports if a newer
-/// version has migrated the database.
+/// Checks the database and, if needed, the lock nodes, for a second at most. Without a quorum of
+/// lock nodes the instance sells under row locks. So it stays ready, and reports `degraded`. It
+/// also reports if a newer version has migrated the database.
 #[utoipa::path(get, path = "/readyz", tag = "service", security(()),
     responses(
         (status = 200, description = "The service is ready", body = Ready),

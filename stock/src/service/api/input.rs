@@ -1,4 +1,5 @@
-//! Parses requests: bodies, paths and parameters. The types for paths and parameters also describe them in OpenAPI.
+//! Parses requests: bodies, paths and parameters. The types for paths and parameters also describe
+//! them in OpenAPI.
 
 mod body;
 mod bounded;

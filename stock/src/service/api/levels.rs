@@ -75,8 +75,9 @@ impl LevelsQuery {
 
 /// Get the records of some SKUs, through the cache
 ///
-/// For product pages. A SKU has an item for each of the warehouses in which it has a record. The records can be as stale as a record that is
-/// read by its ids. `GET /v1/stocks` reads from the database.
+/// For product pages. A SKU has an item for each of the warehouses in which it has a record. The
+/// records can be as stale as a record that is read by its ids. `GET /v1/stocks` reads from the
+/// database.
 #[utoipa::path(
     get, path = "/v1/levels", tag = "stocks", params(LevelsQuery),
     responses((status = 200, description = "The records", body = LevelList))

@@ -1,4 +1,5 @@
-//! The lines of baskets, orders and new records: the records that they name, and errors that name a line.
+//! The lines of baskets, orders and new records: the records that they name, and errors that name a
+//! line.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -57,7 +58,8 @@ impl NamedSkus {
         self.0.keys().copied().collect()
     }
 
-    /// Adds the present SKUs of these variants. The request is decided already, so it does not fail without them.
+    /// Adds the present SKUs of these variants. The request is decided already, so it does not fail
+    /// without them.
     pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
         let found = app.inventory.skus_to_show(&variant_ids);
         if let Ok(Ok(found)) = tokio::time::timeout(LOOK_UP, found).await {
@@ -65,7 +67,8 @@ impl NamedSkus {
         }
     }
 
-    /// Like [`name_in`](Self::name_in), also for a record that the request has not named by its SKU.
+    /// Like [`name_in`](Self::name_in), also for a record that the request has not named by its
+    /// SKU.
     pub(super) async fn name_any_in(
         mut self,
         app: &App,

@@ -1,4 +1,5 @@
-//! Numbers in bodies. Clients may write them as strings of digits, because JavaScript rounds large numbers.
+//! Numbers in bodies. Clients may write them as strings of digits, because JavaScript rounds large
+//! numbers.
 
 use std::fmt;
 
@@ -15,7 +16,8 @@ use crate::service::problem::{Code, Problem};
 /// How many characters of an invalid number its error quotes.
 const QUOTED: usize = 30;
 
-/// Any JSON number, or a string of digits. Later checks reject invalid ones with the code of their field.
+/// Any JSON number, or a string of digits. Later checks reject invalid ones with the code of their
+/// field.
 ///
 /// OpenAPI describes it as a quantity, or as an [`IdInput`].
 #[derive(Debug)]
@@ -95,7 +97,8 @@ impl Visitor<'_> for NumberVisitor {
         Ok(u64::try_from(number).map_or_else(|_| Number::Other(number.to_string()), Number::Whole))
     }
 
-    /// JSON Schema also counts 3.0 as whole, and some languages send it. Above 2^53 − 1 such a number may be rounded.
+    /// JSON Schema also counts 3.0 as whole, and some languages send it. Above 2^53 − 1 such a
+    /// number may be rounded.
     #[allow(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,

@@ -1,4 +1,5 @@
-//! Changes: single operations, several operations all or nothing, and the responses to earlier requests.
+//! Changes: single operations, several operations all or nothing, and the responses to earlier
+//! requests.
 
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
@@ -48,15 +49,16 @@ macro_rules! operation {
             $($own)*
             /// Number of units. For `reset` the counted stock, which may be 0.
             quantity: Number,
-            /// The order. Needed to lock units for an order, and later to pay, cancel or ship exactly these units.
+            /// The order. Needed to lock units for an order, and later to pay, cancel or ship
+            /// exactly these units.
             order_id: Option<OrderIdInput>,
-            /// Only for `lock` with an order: seconds until the units are available again if the order is not paid.
-            /// At most ten years.
+            /// Only for `lock` with an order: seconds until the units are available again if the
+            /// order is not paid. At most ten years.
             expires_in: Option<Number>,
             /// Change the record only if it still has this version.
             version: Option<Number>,
-            /// Only for `reset`: change the record only if it still has this stock. For articles that sell while they are
-            /// counted.
+            /// Only for `reset`: change the record only if it still has this stock. For articles
+            /// that sell while they are counted.
             expected_stock: Option<Number>,
             /// Only for `lock`: reject it if fewer units would stay available.
             keep: Option<Number>,
@@ -89,7 +91,8 @@ operation! {
     /// An operation on one record.
     #[schema(example = json!({"quantity": 2, "order_id": "42", "expires_in": 900, "request_id": "order-42-lock"}))]
     NewOperation {
-        /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only once.
+        /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied
+        /// only once.
         #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")]
         request_id: Option<String>,
     }
@@ -152,7 +155,8 @@ pub(super) struct OperationPath {
 #[schema(example = json!({"request_id": "order-43-lock", "operations": [
     {"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1, "order_id": "43"}]}))]
 pub(super) struct Batch {
-    /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only once.
+    /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only
+    /// once.
     #[schema(
         min_length = 1,
         max_length = 64,
@@ -188,8 +192,9 @@ impl CheckedInUrl for Batch {
 
 /// Change a record
 ///
-/// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it was refunded. `deduct`: it
-/// was shipped. `add`: goods were received. `remove`: available units are gone. `reset`: the stock was counted.
+/// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it
+/// was refunded. `deduct`: it was shipped. `add`: goods were received. `remove`: available units
+/// are gone. `reset`: the stock was counted.
 ///
 /// The change is on disk before the response is sent. The exception is `STOCK_REPOSITORY=resident`,
 /// which responds to a `lock` as soon as Redis has accepted it.
@@ -262,8 +267,8 @@ async fn change_records(
 
 /// Get the response to an earlier request
 ///
-/// 404 means that the request was not applied yet. It may still be in flight. To be sure, send the same request
-/// again.
+/// 404 means that the request was not applied yet. It may still be in flight. To be sure, send the
+/// same request again.
 #[utoipa::path(
     get, path = "/v1/requests/{request_id}", tag = "operations",
     params(("request_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")),
@@ -308,8 +313,9 @@ pub(super) async fn respond(
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
         let present = app.read(Box::pin(app.inventory.present_holds(wanted)));
-        // The change is already committed, and only the read above can still fail. Report that failure as an unknown
-        // outcome, which tells the client to retry. Any other error would tell it that nothing has changed.
+        // The change is already committed, and only the read above can still fail. Report that
+        // failure as an unknown outcome, which tells the client to retry. Any other error would
+        // tell it that nothing has changed.
         let detail = "the change was made, but its holds cannot be read; repeat the request";
         let unknown = |_| Problem::unknown(&answer.request_id, detail);
         holds = Some(present.await.map_err(unknown)?);

@@ -90,10 +90,12 @@ async fn read_order(
 
 /// Lock the lines of an order
 ///
-/// Send the whole cart with `replace`, whenever it changes. The lines are then all that the order has locked, and units
-/// that it holds already stay its own. Without `replace`, the lines are locked in addition to what the order holds.
+/// Send the whole cart with `replace`, whenever it changes. The lines are then all that the order
+/// has locked, and units that it holds already stay its own. Without `replace`, the lines are
+/// locked in addition to what the order holds.
 ///
-/// If a line fails, the order keeps what it had. An order has at most 500 records. A line with a `limit` fails with `limit_exceeded` if the customer would have more units of its product.
+/// If a line fails, the order keeps what it had. An order has at most 500 records. A line with a
+/// `limit` fails with `limit_exceeded` if the customer would have more units of its product.
 #[utoipa::path(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
     responses((status = 200, description = "The record after each line. With `replace`, the records that have left the cart follow", body = OrderRecords, headers(
@@ -143,11 +145,12 @@ macro_rules! verb {
 verb! {
     /// Pay an order
     ///
-    /// Send the lines of the lock as they are. A line takes locked units first. If units have expired, it locks them again
-    /// and pays them, or fails with `insufficient_stock`. It takes no more than those, so a second payment takes nothing.
+    /// Send the lines of the lock as they are. A line takes locked units first. If units have
+    /// expired, it locks them again and pays them, or fails with `insufficient_stock`. It takes no
+    /// more than those, so a second payment takes nothing.
     ///
-    /// Without lines, it reserves all locked units. That fails as a whole with `hold_expired` if a hold has expired, and
-    /// neither the order nor that record was locked again.
+    /// Without lines, it reserves all locked units. That fails as a whole with `hold_expired` if a
+    /// hold has expired, and neither the order nor that record was locked again.
     reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.call(order.reserve()),
     {"request_id": "order-44-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
@@ -155,8 +158,9 @@ verb! {
 verb! {
     /// Cancel an order
     ///
-    /// Unlocks its locked units, releases the paid ones, and gives up the expired ones. Shipped units stay shipped. A known
-    /// order gets 200 in any state. A later payment gets 409, and a later lock opens the order again.
+    /// Unlocks its locked units, releases the paid ones, and gives up the expired ones. Shipped
+    /// units stay shipped. A known order gets 200 in any state. A later payment gets 409, and a
+    /// later lock opens the order again.
     cancel_order, "/v1/orders/{order_id}/cancel", OrderCancellation, |_, order| Ok(order.cancel()),
     {"request_id": "order-44-cancel"}
 }
@@ -164,8 +168,8 @@ verb! {
 verb! {
     /// Unlock units that are not paid
     ///
-    /// Unlocks the lines. Without lines, it unlocks all locked units, and passes over expired holds. Paid units stay
-    /// reserved.
+    /// Unlocks the lines. Without lines, it unlocks all locked units, and passes over expired
+    /// holds. Paid units stay reserved.
     unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |body, order| body.call(order.unlock()),
     {"request_id": "order-44-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
 }
@@ -189,8 +193,9 @@ verb! {
 verb! {
     /// Return shipped units
     ///
-    /// Makes them available again. Fails with `hold_exceeded` beyond the units that were shipped and not yet returned. The
-    /// log has an `add`, with the reason `returned` unless another one is given.
+    /// Makes them available again. Fails with `hold_exceeded` beyond the units that were shipped
+    /// and not yet returned. The log has an `add`, with the reason `returned` unless another one is
+    /// given.
     return_order, "/v1/orders/{order_id}/return", OrderReturn, OrderReturn::call,
     {"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
@@ -198,13 +203,15 @@ verb! {
 verb! {
     /// Set when an order expires
     ///
-    /// Sets the time of all its locked units, counted from now. No unit moves, so it also works for a sold-out article.
-    /// Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor that record was locked again.
+    /// Sets the time of all its locked units, counted from now. No unit moves, so it also works for
+    /// a sold-out article. Fails as a whole with `hold_expired` if a hold has expired, and neither
+    /// the order nor that record was locked again.
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::call,
     {"request_id": "order-44-extend", "expires_in": 600}
 }
 
-/// Runs a request that was made of these lines. Its response and its error have the SKUs of their records.
+/// Runs a request that was made of these lines. Its response and its error have the SKUs of their
+/// records.
 async fn respond_to_order(
     app: &App,
     permit: WritePermit,

@@ -68,7 +68,8 @@ impl Changed {
     }
 }
 
-/// Only in responses to requests that were applied before. Their records are those of the first response.
+/// Only in responses to requests that were applied before. Their records are those of the first
+/// response.
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub(super) struct Replay {
     /// Always `true`: the request was applied before, and this is its first response again.
@@ -104,8 +105,8 @@ pub(super) struct LogItem {
     request_id: String,
     /// The order, if the change was for one.
     order_id: Option<String>,
-    /// lock, unlock, reserve, release, deduct, add or reset. A `remove` is a reset to the lower stock, and an `extend`
-    /// is a lock of quantity 0.
+    /// lock, unlock, reserve, release, deduct, add or reset. A `remove` is a reset to the lower
+    /// stock, and an `extend` is a lock of quantity 0.
     action: &'static str,
     quantity: u64,
     /// Why the change was made, if the request said so. The default of `remove` is `removed`.
@@ -185,7 +186,8 @@ pub(super) struct HoldItem {
 impl From<WithSku<Hold>> for HoldItem {
     fn from(WithSku { item: hold, sku }: WithSku<Hold>) -> Self {
         Self {
-            // The default is never used, because listed holds come from the database and so have an id.
+            // The default is never used, because listed holds come from the database and so have an
+            // id.
             id: hold.id.unwrap_or_default(),
             variant_id: hold.key.variant_id.get(),
             sku: sku.as_ref().map(Sku::to_string),

@@ -1,4 +1,5 @@
-//! The control room over HTTP: a snapshot, a stream of snapshots, and in the demo the buttons for lock nodes and instances.
+//! The control room over HTTP: a snapshot, a stream of snapshots, and in the demo the buttons for
+//! lock nodes and instances.
 //!
 //! NOTE: an `operation_id` must not change, because generated clients name their methods after it.
 
@@ -54,7 +55,8 @@ async fn watch(
         async move {
             if !is_first {
                 tokio::select! {
-                    // Prefer a new snapshot to the shutdown, so that the client gets the last snapshot too.
+                    // Prefer a new snapshot to the shutdown, so that the client gets the last
+                    // snapshot too.
                     biased;
                     changed = snapshots.changed() => changed.ok()?,
                     () = app.closing.cancelled() => return None,
@@ -72,8 +74,8 @@ async fn watch(
 
 /// Make a lock node fail, or start it again
 ///
-/// In the demo only. `freeze`: the node stops responding. `unfreeze`: it responds again. `kill`: it ends. `restart`: it
-/// starts again without its data.
+/// In the demo only. `freeze`: the node stops responding. `unfreeze`: it responds again. `kill`: it
+/// ends. `restart`: it starts again without its data.
 #[utoipa::path(post, path = "/v1/room/nodes/{number}/{action}", operation_id = "hurt", tag = "room",
     params(("number" = usize, Path, minimum = 1, example = 1),
         ("action" = String, Path, pattern = "^(freeze|unfreeze|kill|restart)$", example = "freeze")),
@@ -104,8 +106,8 @@ async fn control_node(
 
 /// Kill an instance, or start it again
 ///
-/// In the demo only, during its protected sale. `kill`: the instance ends, as if its machine had failed. `restart`: it
-/// starts again, unless it runs.
+/// In the demo only, during its protected sale. `kill`: the instance ends, as if its machine had
+/// failed. `restart`: it starts again, unless it runs.
 #[utoipa::path(post, path = "/v1/room/instances/{number}/{action}", operation_id = "control_instance", tag = "room",
     params(("number" = usize, Path, minimum = 1, example = 1),
         ("action" = String, Path, pattern = "^(kill|restart)$", example = "kill")),

@@ -38,9 +38,9 @@ pub(super) struct Renamed {
 
 /// Rename a SKU
 ///
-/// The former SKU keeps naming the variant. A SKU that another variant has or had is `already_exists`. Other instances
-/// show the new SKU within five minutes. Can be retried safely: if `from` is a former SKU and `to` names the same
-/// variant, nothing changes.
+/// The former SKU keeps naming the variant. A SKU that another variant has or had is
+/// `already_exists`. Other instances show the new SKU within five minutes. Can be retried safely:
+/// if `from` is a former SKU and `to` names the same variant, nothing changes.
 #[utoipa::path(
     post, path = "/v1/skus/rename", tag = "stocks", request_body = Rename,
     responses((status = 200, description = "The variant and its present SKU", body = Renamed))

@@ -57,10 +57,12 @@ async fn read_record(
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListQuery {
-    /// Lists the variants with these SKUs, which may be former ones. Repeat the parameter for each.
+    /// Lists the variants with these SKUs, which may be former ones. Repeat the parameter for
+    /// each.
     #[param(style = Form, explode, min_items = 1, max_items = 100)]
     sku: Option<Vec<String>>,
-    /// Lists the records whose SKU begins with this text, sorted by SKU. Letter case matters, and no character is special.
+    /// Lists the records whose SKU begins with this text, sorted by SKU. Letter case matters, and
+    /// no character is special.
     #[param(min_length = 1, max_length = 128)]
     sku_prefix: Option<String>,
     /// Lists this variant.
@@ -130,9 +132,10 @@ impl ListQuery {
 
 /// List records
 ///
-/// Lists all records, or those of some SKUs, of SKUs with a prefix, of a variant, of a product, of several variants, or
-/// with few available units. `warehouse_id` narrows each of these lists. The search for a page of `available_below` or
-/// `sku_prefix` ends after half the request timeout. Then the page can be short or empty although `next_cursor` is not null.
+/// Lists all records, or those of some SKUs, of SKUs with a prefix, of a variant, of a product, of
+/// several variants, or with few available units. `warehouse_id` narrows each of these lists. The
+/// search for a page of `available_below` or `sku_prefix` ends after half the request timeout. Then
+/// the page can be short or empty although `next_cursor` is not null.
 #[utoipa::path(
     get, path = "/v1/stocks", tag = "stocks", params(ListQuery),
     responses((status = 200, description = "A page of records", body = List<Record>))

@@ -1,4 +1,5 @@
-//! The state of each lock node. Each is checked separately, so a hanging node does not affect the others.
+//! The state of each lock node. Each is checked separately, so a hanging node does not affect the
+//! others.
 
 use std::time::{Duration, Instant};
 
@@ -24,8 +25,8 @@ pub(in crate::service) struct Node {
     number: usize,
     /// Its address, without user and password.
     pub(in crate::service) name: String,
-    /// up: the node votes. not_voting: it responds, but does not vote, for the reason in `detail`. hung: it does not
-    /// respond. down: there is no connection.
+    /// up: the node votes. not_voting: it responds, but does not vote, for the reason in `detail`.
+    /// hung: it does not respond. down: there is no connection.
     #[schema(example = "not_voting")]
     pub(in crate::service) state: &'static str,
     /// How long it has been in this state.
@@ -49,8 +50,8 @@ struct CheckedNode {
     node: Node,
     /// When the node entered its state.
     since: Instant,
-    /// How many checks have succeeded. Each inspects another name, until one fails. So a single shard of a cluster soon
-    /// fails for good, whichever hash slots it has.
+    /// How many checks have succeeded. Each inspects another name, until one fails. So a single
+    /// shard of a cluster soon fails for good, whichever hash slots it has.
     successes: u64,
 }
 
@@ -95,7 +96,8 @@ impl NodeChecks {
     }
 }
 
-/// Returns the time until the response. A node that `runs` hangs, even if its connection was given up.
+/// Returns the time until the response. A node that `runs` hangs, even if its connection was given
+/// up.
 async fn round_trip(node: &CheckedNode, runs: bool) -> Result<Duration, Silence> {
     let inspection = node
         .client
@@ -106,8 +108,8 @@ async fn round_trip(node: &CheckedNode, runs: bool) -> Result<Duration, Silence>
         detail: format!("no answer within {} ms", millis(HUNG_AFTER)),
         is_rejection: false,
     };
-    // Put a timeout around `inspect`, because its own timeout is longer while it opens a connection. One hanging node
-    // would otherwise delay the results of all other nodes.
+    // Put a timeout around `inspect`, because its own timeout is longer while it opens a
+    // connection. One hanging node would otherwise delay the results of all other nodes.
     let Ok(inspection) = tokio::time::timeout(HUNG_AFTER, inspection).await else {
         return Err(hung());
     };

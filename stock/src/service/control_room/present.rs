@@ -15,7 +15,8 @@ use crate::inventory::{Error, Inventory};
 use crate::repository::StockRepository as _;
 use crate::service::record::Record;
 
-/// How long a read is awaited, and how long clients share its result. The page must go on while the database hangs.
+/// How long a read is awaited, and how long clients share its result. The page must go on while the
+/// database hangs.
 const HALF_TICK: Duration = Duration::from_millis(500);
 
 /// The latest read.
@@ -34,7 +35,8 @@ struct Latest {
 }
 
 impl PresentRecords {
-    /// Returns these records as they are now. Without the database, returns the newest versions that are known.
+    /// Returns these records as they are now. Without the database, returns the newest versions
+    /// that are known.
     pub(super) async fn of(&self, seen: &[StockRecord], inventory: &Inventory) -> Vec<Record> {
         let mut latest = self.0.lock().await;
         let keys: Vec<_> = seen.iter().map(|record| record.key).collect();

@@ -74,8 +74,9 @@ impl Requests {
         }
     }
 
-    /// The records that were used most often lately, `most` of them at most. Must be called once a second, because each
-    /// call halves the counts. Unused records stay until others need the space.
+    /// The records that were used most often lately, `most` of them at most. Must be called once a
+    /// second, because each call halves the counts. Unused records stay until others need the
+    /// space.
     pub(super) fn busiest(&self, most: usize) -> Vec<StockRecord> {
         let mut records = self.records();
         let mut busiest: Vec<_> = records.values().copied().collect();

@@ -24,7 +24,8 @@ pub(in crate::service) struct Snapshot {
     pub(super) database: String,
     /// Whether visitors can freeze and kill lock nodes, as in the demo.
     pub(super) nodes_can_be_hurt: bool,
-    /// Whether the lock nodes are simulated inside this process, so that no other process shares its locks.
+    /// Whether the lock nodes are simulated inside this process, so that no other process shares
+    /// its locks.
     pub(super) nodes_are_in_process: bool,
     pub(in crate::service) nodes: Vec<Node>,
     /// How many lock nodes must vote.
@@ -36,7 +37,8 @@ pub(in crate::service) struct Snapshot {
     /// The records whose requests this instance forwards.
     pub(super) writers: Vec<Writer>,
     pub(super) operations: Operations,
-    /// The last two minutes, by second: requests applied, rejected, and failed; median and p99 in milliseconds.
+    /// The last two minutes, by second: requests applied, rejected, and failed; median and p99 in
+    /// milliseconds.
     #[schema(value_type = Vec<Vec<f64>>)]
     pub(super) history: Vec<[f64; 5]>,
     /// The state of the demo. Null in a service.
@@ -47,7 +49,8 @@ pub(in crate::service) struct Snapshot {
     pub(super) batches: Option<Batches>,
     /// The busiest records of this instance, with their present levels and their SKUs.
     pub(super) records: Vec<Record>,
-    /// The same records as this instance last saw them. `records` is filled from them when a client asks.
+    /// The same records as this instance last saw them. `records` is filled from them when a
+    /// client asks.
     #[serde(skip)]
     pub(super) busiest: Vec<StockRecord>,
 }
@@ -77,7 +80,8 @@ pub(in crate::service) struct Writer {
 pub(in crate::service) struct Operations {
     /// Requests that were applied.
     pub(super) per_second: f64,
-    /// Requests that were rejected with a status below 500, for example because units were missing.
+    /// Requests that were rejected with a status below 500, for example because units were
+    /// missing.
     pub(super) refused_per_second: f64,
     /// Requests that failed.
     pub(super) failed_per_second: f64,

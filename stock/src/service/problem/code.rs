@@ -8,7 +8,8 @@ use crate::domain::code::Code as LibraryCode;
 
 /// The `code` of an error response.
 ///
-/// The library's enum is public and exhaustive. So a new code is a constant here, and is listed in [`all`](Self::all).
+/// The library's enum is public and exhaustive. So a new code is a constant here, and is listed in
+/// [`all`](Self::all).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::service) struct Code {
     pub(in crate::service) name: &'static str,

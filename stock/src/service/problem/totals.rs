@@ -5,7 +5,8 @@ use utoipa::ToSchema;
 
 use crate::inventory::OrderTotals;
 
-/// What has become of all units of an order. The five totals are null once an older release has changed a hold.
+/// What has become of all units of an order. The five totals are null once an older release has
+/// changed a hold.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = OrderTotals)]
 pub(super) struct Totals {
@@ -15,7 +16,8 @@ pub(super) struct Totals {
     reserved: u64,
     /// The total of `deduct`.
     shipped: Option<u64>,
-    /// The total of units that were unlocked, cancelled before their payment, or taken out of the cart.
+    /// The total of units that were unlocked, cancelled before their payment, or taken out of the
+    /// cart.
     cancelled: Option<u64>,
     /// The total of units that were released, or cancelled after their payment.
     refunded: Option<u64>,

@@ -1,9 +1,10 @@
 //! Access control: tokens, and protection from other websites.
 //!
-//! Another website can point a host name of its own at the loopback address, and let a browser send requests there (DNS
-//! rebinding). So the Host header must have a known name. Without a token, the Origin must be the address of the
-//! request, or one of `STOCK_ORIGINS`. Other websites do not know the token, and browsers do not send it by themselves,
-//! unlike cookies. So with a token any Origin is allowed, and host names are only checked if `STOCK_HOSTS` is set.
+//! Another website can point a host name of its own at the loopback address, and let a browser send
+//! requests there (DNS rebinding). So the Host header must have a known name. Without a token, the
+//! Origin must be the address of the request, or one of `STOCK_ORIGINS`. Other websites do not know
+//! the token, and browsers do not send it by themselves, unlike cookies. So with a token any Origin
+//! is allowed, and host names are only checked if `STOCK_HOSTS` is set.
 
 use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, ORIGIN, RETRY_AFTER};
@@ -17,8 +18,8 @@ use crate::service::pages;
 use crate::service::problem::{Code, Problem};
 use crate::settings::{Scope, Settings, Token};
 
-/// Health checks. They always get a response: load balancers send no Host header, or any name, and the responses are no
-/// secret.
+/// Health checks. They always get a response: load balancers send no Host header, or any name, and
+/// the responses are no secret.
 pub(in crate::service) const HEALTH: [&str; 2] = ["/healthz", "/readyz"];
 
 /// Marks a request beyond `STOCK_CLIENTS`. It is rejected, unless it is a health check.
@@ -84,8 +85,8 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     if request.extensions().get::<Spare>().is_some() {
         return Err(Problem::overloaded());
     }
-    // Skip all checks for the routes between instances. Other instances may use any host name, and these routes check
-    // credentials themselves.
+    // Skip all checks for the routes between instances. Other instances may use any host name, and
+    // these routes check credentials themselves.
     if path.starts_with(forwarding::PREFIX) {
         return Ok(None);
     }
@@ -99,7 +100,8 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
             "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
         return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
     }
-    // Serve the web pages without a token. They contain no data, and ask the user for a token before they read any.
+    // Serve the web pages without a token. They contain no data, and ask the user for a token
+    // before they read any.
     if guard.tokens.is_empty() || pages::contains(path) {
         return Ok(None);
     }
@@ -115,7 +117,8 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     Ok(Some(scope))
 }
 
-/// The host and port of the request, in lower case: from the Host header, or from the address in HTTP/2.
+/// The host and port of the request, in lower case: from the Host header, or from the address in
+/// HTTP/2.
 fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let rejected = || {
         Problem::new(

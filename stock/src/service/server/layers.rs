@@ -34,7 +34,8 @@ use crate::service::problem::Code;
 use crate::service::problem::{self, Problem};
 use crate::settings::Token;
 
-/// The target of the log lines for single requests. Users name it in `RUST_LOG`, so it must not change.
+/// The target of the log lines for single requests. Users name it in `RUST_LOG`, so it must not
+/// change.
 const LOG_TARGET: &str = "stock::service::layers";
 
 /// The state of the layer.
@@ -67,9 +68,9 @@ impl Front {
         if let Err(problem) = self.guard.admit(&mut request) {
             return problem.into_response();
         }
-        // Time only the write requests of clients, for the log of slow requests. Reads are left out, because a long
-        // poll for changes is slow on purpose. Requests forwarded by another instance are left out, because that
-        // instance logs them.
+        // Time only the write requests of clients, for the log of slow requests. Reads are left
+        // out, because a long poll for changes is slow on purpose. Requests forwarded by another
+        // instance are left out, because that instance logs them.
         let is_timed = !request.method().is_safe() && is_of_client(&request);
         let stopwatch = is_timed.then(|| self.slow_requests.time(Span::current()));
         let waits = stopwatch.as_ref().map(|it| it.waits.clone());
@@ -93,8 +94,9 @@ impl Front {
 
 /// Responds to a request to the open service.
 ///
-/// If the rest of its body does not arrive in time, or the service is about to end, the response says that the connection
-/// is closed. So a load balancer does not reuse it. Other instances keep theirs, and hear that this one is no writer.
+/// If the rest of its body does not arrive in time, or the service is about to end, the response
+/// says that the connection is closed. So a load balancer does not reuse it. Other instances keep
+/// theirs, and hear that this one is no writer.
 pub(in crate::service) async fn serve(
     State(front): State<Arc<Front>>,
     mut request: Request,
@@ -178,7 +180,8 @@ impl RequestLog {
         let took = self.begun.elapsed();
         let code = response.extensions().get::<Code>();
         let code = code.map(|code| code.name);
-        // Record the fields only if the line will be logged, because a span formats its fields at once.
+        // Record the fields only if the line will be logged, because a span formats its fields at
+        // once.
         if tracing::enabled!(target: LOG_TARGET, Level::INFO) {
             self.span.record("status", status).record("code", code);
             let _entered = self.span.enter();

@@ -33,13 +33,15 @@ const BACKLOG: u32 = 1024;
 /// The pause after the system failed to accept a connection.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The socket of the service and its connections. Dropping it closes the socket, and cuts the connections off.
+/// The socket of the service and its connections. Dropping it closes the socket, and cuts the
+/// connections off.
 pub(in crate::service) struct Listener {
     socket: TcpListener,
     tls: Option<TlsAcceptor>,
     idle_timeout: Duration,
     slots: Arc<Slots>,
-    /// A connection that waits for a slot. It is here so that [`accept`](Self::accept) can be cancelled.
+    /// A connection that waits for a slot. It is here so that [`accept`](Self::accept) can be
+    /// cancelled.
     without_slot: Option<TcpStream>,
     connections: JoinSet<()>,
     pub(in crate::service) routes: Arc<Routes>,
@@ -82,7 +84,8 @@ impl Listener {
         self.close(grace).await
     }
 
-    /// Closes the socket, and finishes requests in flight for `grace` at most. True if no connection was cut off.
+    /// Closes the socket, and finishes requests in flight for `grace` at most. True if no
+    /// connection was cut off.
     pub(in crate::service) async fn close(mut self, grace: Duration) -> bool {
         self.closing.cancel();
         drop(self.socket);
@@ -119,7 +122,8 @@ pub(in crate::service) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
-    // Reuse the address, so that a restart need not wait until the old connections have left TIME_WAIT.
+    // Reuse the address, so that a restart need not wait until the old connections have left
+    // TIME_WAIT.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

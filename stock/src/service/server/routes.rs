@@ -1,6 +1,7 @@
 //! The router behind the listener. It is exchanged once, when the instance is open.
 //!
-//! The start takes as long as the migrations. Meanwhile probes are served, and other requests wait for the service.
+//! The start takes as long as the migrations. Meanwhile probes are served, and other requests wait
+//! for the service.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +42,8 @@ impl Routes {
         self.started.get().unwrap_or(&self.starting).clone()
     }
 
-    /// Lets this router serve the requests that wait, and all later ones. Only the first call has an effect.
+    /// Lets this router serve the requests that wait, and all later ones. Only the first call has
+    /// an effect.
     pub(in crate::service) fn open(&self, router: Router) {
         let _ = self.started.set(router);
     }
@@ -65,8 +67,9 @@ async fn respond_during_start(
         started.wait().await.clone()
     };
     let Ok(mut response) = router.oneshot(request).await;
-    // This request arrived while the instance was still starting, and the start may fail. Close the connection after
-    // the response, so that a load balancer does not keep sending requests over it.
+    // This request arrived while the instance was still starting, and the start may fail. Close the
+    // connection after the response, so that a load balancer does not keep sending requests over
+    // it.
     if is_http1 {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);

@@ -1,6 +1,8 @@
-//! The statements of a check. They share one reading transaction, and each reads a limited number of rows.
+//! The statements of a check. They share one reading transaction, and each reads a limited number
+//! of rows.
 //!
-//! They use only columns that every release has, so a database can be checked before it is migrated.
+//! They use only columns that every release has, so a database can be checked before it is
+//! migrated.
 
 use std::ops::RangeInclusive;
 
@@ -17,7 +19,8 @@ const PAGE: u64 = 2_000;
 /// The migration that adds `stock_skus`.
 const SCHEMA_WITH_SKUS: u64 = 7;
 
-/// The session is silent while the output waits for a slow reader, such as `less`. Hence the longer timeout.
+/// The session is silent while the output waits for a slow reader, such as `less`. Hence the longer
+/// timeout.
 const BEGIN: Sql = Sql {
     mysql: "SET wait_timeout = 600; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;
         START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
@@ -28,9 +31,11 @@ const BEGIN: Sql = Sql {
 pub(super) struct Table {
     /// The name of its rows, for the user.
     pub(super) what: &'static str,
-    /// Takes a range of row numbers, and a range of record numbers. `+ 0` keeps the database on the primary key.
+    /// Takes a range of row numbers, and a range of record numbers. `+ 0` keeps the database on
+    /// the primary key.
     page: Sql,
-    /// Finds the first row above a number. The numbers have large gaps after pruning, and after a restore.
+    /// Finds the first row above a number. The numbers have large gaps after pruning, and after a
+    /// restore.
     next: Sql,
     content: fn(&Row) -> Result<Content, StoreError>,
 }
@@ -108,7 +113,8 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// The rows from the number `start` on that belong to these records. A page can be empty although more follow.
+    /// The rows from the number `start` on that belong to these records. A page can be empty
+    /// although more follow.
     pub(super) async fn page(
         &mut self,
         table: &'static Table,
@@ -137,7 +143,8 @@ impl Snapshot {
         self.session.one(statement).await?.optional("id")
     }
 
-    /// Searches a page of variants from `start` on. Each result has the variant, and its lowest and highest product.
+    /// Searches a page of variants from `start` on. Each result has the variant, and its lowest and
+    /// highest product.
     pub(super) async fn variants_with_several_products(
         &mut self,
         start: u64,

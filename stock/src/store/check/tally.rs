@@ -1,6 +1,7 @@
 //! Adds up the rows of one record, and decides without I/O whether they agree.
 //!
-//! Numbers stay as the database has them. The types of `domain` would reject a damaged row, and a check has to describe it.
+//! Numbers stay as the database has them. The types of `domain` would reject a damaged row, and a
+//! check has to describe it.
 
 use std::fmt;
 
@@ -190,7 +191,8 @@ impl Record {
             && parts.iter().sum::<i128>() == i128::from(self.stock)
     }
 
-    /// Version 0, the creation, needs none: `pruned_version` is 0 both before and after its entry is pruned.
+    /// Version 0, the creation, needs none: `pruned_version` is 0 both before and after its entry
+    /// is pruned.
     fn needs_entry(&self, version: i64) -> bool {
         self.pruned_version < version && version <= self.state.version
     }

@@ -1,11 +1,13 @@
-//! The records that one pass over the tables compares. Their number is limited, and so is the memory of a check.
+//! The records that one pass over the tables compares. Their number is limited, and so is the
+//! memory of a check.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::tally::{Fact, Tally};
 
-/// The tallies of a range of record numbers. The range has no end at first, and shrinks whenever it has too many records.
+/// The tallies of a range of record numbers. The range has no end at first, and shrinks whenever it
+/// has too many records.
 #[derive(Debug)]
 pub(super) struct Window {
     capacity: usize,

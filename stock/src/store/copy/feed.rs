@@ -1,6 +1,8 @@
-//! Carries the state of the change feed over. SQLite derives it from the log, but a server stores it.
+//! Carries the state of the change feed over. SQLite derives it from the log, but a server stores
+//! it.
 //!
-//! A cursor of the source goes on if the copied log has every later entry. All other cursors get 410.
+//! A cursor of the source goes on if the copied log has every later entry. All other cursors get
+//! 410.
 
 use super::source::Source;
 use super::target::Target;

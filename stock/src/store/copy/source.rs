@@ -23,7 +23,8 @@ const LAST_NUMBER: &str = "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHER
 /// Changes with each commit of another connection.
 const DATA_VERSION: &str = "PRAGMA data_version";
 
-/// Fails if another connection has the file open with a write-ahead log, as even an idle instance does.
+/// Fails if another connection has the file open with a write-ahead log, as even an idle instance
+/// does.
 const READ_ALONE: &str = "PRAGMA locking_mode = EXCLUSIVE; SELECT COUNT(*) FROM sqlite_schema";
 
 /// How long another program may take to close the file.
@@ -48,8 +49,8 @@ impl Source {
     pub(super) async fn open(file: &Path) -> anyhow::Result<Self> {
         ensure!(file.is_file(), "there is no file {}", file.display());
         ensure_unused(file).await?;
-        // Buffer a whole batch of rows, so that the driver's thread reads the next batch while the server writes the
-        // previous one.
+        // Buffer a whole batch of rows, so that the driver's thread reads the next batch while the
+        // server writes the previous one.
         let options = SqliteConnectOptions::new()
             .filename(file)
             .read_only(true)
@@ -88,7 +89,8 @@ impl Source {
         Ok(rows)
     }
 
-    /// The largest number that a table has given to a row, which may be deleted by now. 0 if it numbers no rows.
+    /// The largest number that a table has given to a row, which may be deleted by now. 0 if it
+    /// numbers no rows.
     pub(super) async fn last_number(&mut self, table: &str) -> anyhow::Result<u64> {
         let number = sqlx::query_scalar(LAST_NUMBER).bind(table);
         Ok(number.fetch_one(&mut self.reader).await?)
@@ -136,8 +138,8 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
             "the source is in use; stop all instances and other programs on it first. \
              For a rehearsal, copy a file that `stock backup` has written"
         ),
-        // The check for other users of the file could not run. Only warn, because the check needs write permission on
-        // the file, and copying a read-only file must work.
+        // The check for other users of the file could not run. Only warn, because the check needs
+        // write permission on the file, and copying a read-only file must work.
         Err(error) => {
             tracing::warn!(error = %chain(&error), "cannot tell whether an instance still serves the source");
         }

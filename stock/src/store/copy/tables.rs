@@ -1,4 +1,5 @@
-//! The tables that are copied, and their statements. Both are derived from the migrations, so that no column is left out.
+//! The tables that are copied, and their statements. Both are derived from the migrations, so that
+//! no column is left out.
 
 use anyhow::{bail, ensure};
 use sqlx::sqlite::SqliteConnection;
@@ -11,7 +12,8 @@ use crate::store::db::migrations;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement, Value};
 
-/// The tables that describe a deployment, and not its stock. The instances on the target write their own.
+/// The tables that describe a deployment, and not its stock. The instances on the target write
+/// their own.
 const NOT_COPIED: [&str; 4] = [
     "stock_facts",
     "stock_feed",
@@ -173,7 +175,8 @@ fn list(columns: &[Column], text: impl Fn(&Column) -> String) -> String {
     columns.iter().map(text).collect::<Vec<_>>().join(", ")
 }
 
-/// The condition `(a, b) > (?, ?)`, written as `a > ? OR a = ? AND b > ?`. MariaDB uses an index only for this form.
+/// The condition `(a, b) > (?, ?)`, written as `a > ? OR a = ? AND b > ?`. MariaDB uses an index
+/// only for this form.
 fn is_after(key: &[String]) -> String {
     let mut equal = String::new();
     let mut cases = Vec::new();

@@ -1,7 +1,8 @@
 //! The database that a copy is written to, and the mark of an unfinished copy.
 //!
-//! The mark is a row among the migrations, so released versions do not start on it either. It names the run that owns
-//! it. Each write first checks that under the row's lock, so a run that was taken over changes nothing any more.
+//! The mark is a row among the migrations, so released versions do not start on it either. It names
+//! the run that owns it. Each write first checks that under the row's lock, so a run that was taken
+//! over changes nothing any more.
 
 use anyhow::{Context as _, ensure};
 
@@ -45,13 +46,14 @@ impl<'a> Target<'a> {
         Ok(unless_missing(self.store.execute(statement).await)? > 0)
     }
 
-    /// Deletes the rows of an unfinished copy, and then its mark. `TRUNCATE` needs a right that the service's user lacks.
+    /// Deletes the rows of an unfinished copy, and then its mark. `TRUNCATE` needs a right that the
+    /// service's user lacks.
     pub(super) async fn undo(&self, tables: &[Table]) -> anyhow::Result<()> {
         for table in tables {
             let delete = kept(format!("DELETE FROM `{}` LIMIT {BATCH}", table.name));
-            // Delete in batches until the table is empty, and check before the first delete too. The table may be
-            // missing if an older version of this program began the copy. `has_rows` returns false for a missing table,
-            // whereas DELETE would fail.
+            // Delete in batches until the table is empty, and check before the first delete too.
+            // The table may be missing if an older version of this program began the copy.
+            // `has_rows` returns false for a missing table, whereas DELETE would fail.
             while self.has_rows(table).await? {
                 self.write(&[Statement::new(delete, [])]).await?;
             }
@@ -85,7 +87,8 @@ impl<'a> Target<'a> {
         self.write(&table.inserts(rows)).await
     }
 
-    /// Gives new rows larger numbers than this one. Otherwise those of pruned rows could be used again.
+    /// Gives new rows larger numbers than this one. Otherwise those of pruned rows could be used
+    /// again.
     pub(super) async fn number_after(&self, table: &Table, last: u64) -> Result<(), StoreError> {
         let text = format!("ALTER TABLE `{}` AUTO_INCREMENT = {}", table.name, last + 1);
         let mut session = self.store.reads.session().await?;
@@ -115,8 +118,8 @@ impl<'a> Target<'a> {
             !marks.is_empty(),
             "another `stock copy` has taken the target over"
         );
-        // Send one statement at a time. Encoding all of them first can take so long that the server ends the silent
-        // session.
+        // Send one statement at a time. Encoding all of them first can take so long that the server
+        // ends the silent session.
         for statement in statements.chunks(1) {
             transaction.session.run(statement).await?;
         }

@@ -1,8 +1,9 @@
 //! Backups of a SQLite file.
 //!
-//! Recent commits are in the write-ahead log, a second file beside the database. A plain copy lacks them, and SQLite
-//! applies a left-over log to any file with the database's name. So SQLite makes each copy, and a restore removes
-//! the log. A copy gets its name only when it is whole, checked and on the disk.
+//! Recent commits are in the write-ahead log, a second file beside the database. A plain copy lacks
+//! them, and SQLite applies a left-over log to any file with the database's name. So SQLite makes
+//! each copy, and a restore removes the log. A copy gets its name only when it is whole, checked
+//! and on the disk.
 
 use std::fs::{self, File};
 use std::io;
@@ -55,9 +56,9 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
             .context("cannot give the file the owner and mode of the database")?;
         close_log(&database).await?;
     } else if let Some(folder) = database.parent() {
-        // There is no old database whose owner the restored file could inherit, so use the folder's owner. Otherwise a
-        // restore by root would leave a file that the service cannot open. Ignore a failure, which is expected for
-        // other users: only root may change an owner.
+        // There is no old database whose owner the restored file could inherit, so use the folder's
+        // owner. Otherwise a restore by root would leave a file that the service cannot open.
+        // Ignore a failure, which is expected for other users: only root may change an owner.
         let _ = inherit_owner(&copy, folder);
     }
     let replaced = set_aside(&database).context("cannot keep the replaced database")?;
@@ -104,7 +105,8 @@ async fn count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64>
     }
 }
 
-/// Moves the commits of the log into the database. SQLite rejects that while another process has the database open.
+/// Moves the commits of the log into the database. SQLite rejects that while another process has
+/// the database open.
 async fn close_log(database: &Path) -> anyhow::Result<()> {
     let closed = async {
         let mut connection = options(database).connect().await?;
@@ -120,8 +122,8 @@ async fn close_log(database: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Gives the database a second name, and moves its companions there. Its own name is never missing, because a start would
-/// make an empty database then.
+/// Gives the database a second name, and moves its companions there. Its own name is never missing,
+/// because a start would make an empty database then.
 fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
     let name = |number: u32| with_ending(database, &format!(".replaced-{number}"));
     let mut number = 1;

@@ -1,5 +1,5 @@
-//! What the transactions of this process show about a MySQL or MariaDB server: which changes it has confirmed, and
-//! whether its commits finish.
+//! What the transactions of this process show about a MySQL or MariaDB server: which changes it has
+//! confirmed, and whether its commits finish.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,14 +12,15 @@ use tokio::time::Instant;
 use crate::domain::log::LogEntry;
 use crate::domain::request::RequestId;
 
-/// How many commits are remembered. Replicas apply commits in order, so the last one would be enough. But the responses
-/// to simultaneous commits arrive in any order.
+/// How many commits are remembered. Replicas apply commits in order, so the last one would be
+/// enough. But the responses to simultaneous commits arrive in any order.
 pub(super) const RECENT_COMMITS: usize = 64;
 
 /// How long a commit proves that commits finish.
 const PROOF_LASTS: Duration = Duration::from_secs(60);
 
-/// Identifies a log entry on any host. The request id tells it from another host's own change of the same record.
+/// Identifies a log entry on any host. The request id tells it from another host's own change of
+/// the same record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::store) struct EntryId {
     pub(super) stock_id: u64,
@@ -77,7 +78,8 @@ impl Commits {
         state.health = Health::Finished(Instant::now());
     }
 
-    /// Notes that a transaction waits long for a response. It may wait for its commit, or behind one that hangs.
+    /// Notes that a transaction waits long for a response. It may wait for its commit, or behind
+    /// one that hangs.
     pub(super) fn note_slow(&self) {
         let mut state = self.0.state.lock();
         if state.health != Health::Hanging {

@@ -1,7 +1,7 @@
 //! Statements for MySQL and MariaDB with their values written into them.
 //!
-//! The server takes several such texts in one round trip. Numbers are written as digits and texts as hexadecimal, so no
-//! input can become SQL.
+//! The server takes several such texts in one round trip. Numbers are written as digits and texts
+//! as hexadecimal, so no input can become SQL.
 
 use super::statement::{Statement, Value};
 

@@ -1,6 +1,7 @@
 //! The migrations, as a part of the program.
 //!
-//! `sqlx::migrate!` would do the same. But to build that macro, cargo builds sqlx and SQLite a second time.
+//! `sqlx::migrate!` would do the same. But to build that macro, cargo builds sqlx and SQLite a
+//! second time.
 
 use std::sync::LazyLock;
 
@@ -22,9 +23,10 @@ macro_rules! files {
 
 /// Every migration, in order.
 ///
-/// NOTE: a file for MySQL must have one statement, because MySQL cannot roll back half of a file. The statement adds
-/// something with a name (a table, columns, an index), or writes rows. Add an index with `ALTER TABLE … ADD INDEX name`:
-/// `CREATE INDEX` needs a right that the service's user does not have.
+/// NOTE: a file for MySQL must have one statement, because MySQL cannot roll back half of a file.
+/// The statement adds something with a name (a table, columns, an index), or writes rows. Add an
+/// index with `ALTER TABLE … ADD INDEX name`: `CREATE INDEX` needs a right that the service's user
+/// does not have.
 const ALL: &[Files] = &[
     files!("0001_product_stocks"),
     files!("0002_product_stock_logs"),
@@ -70,7 +72,8 @@ fn migrator(dialect: fn(&Files) -> &'static str) -> Migrator {
     migrator
 }
 
-/// Whether a test wants to end the process at this moment: `before`, `during` or `after` the statement.
+/// Whether a test wants to end the process at this moment: `before`, `during` or `after` the
+/// statement.
 pub(in crate::store) fn is_cut_off(moment: &str, migration: &Migration) -> bool {
     failpoint::planted(&format!("{moment}-migration-{}", migration.version))
 }
@@ -89,7 +92,8 @@ mod tests {
 
     use super::*;
 
-    /// A file that is missing here would never run. Another checksum would stop every instance on an existing database.
+    /// A file that is missing here would never run. Another checksum would stop every instance on
+    /// an existing database.
     #[tokio::test]
     async fn the_embedded_migrations_match_the_migration_files() {
         for (folder, built_in) in [("mysql", &*MYSQL), ("sqlite", &*SQLITE)] {

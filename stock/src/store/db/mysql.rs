@@ -178,7 +178,8 @@ async fn follow_address(url: MySqlUrl, link: Link) {
     }
 }
 
-/// Lets the pools pick up a renewed authority or client certificate. Only a new connection reads the files.
+/// Lets the pools pick up a renewed authority or client certificate. Only a new connection reads
+/// the files.
 async fn reload_certificates(chosen: watch::Receiver<Chosen>) {
     loop {
         tokio::time::sleep(CERTIFICATE_RELOAD).await;
@@ -188,15 +189,17 @@ async fn reload_certificates(chosen: watch::Receiver<Chosen>) {
     }
 }
 
-/// Takes the lock for unlocking expired holds. Its connection is not from the pool, because the lock ends with it.
+/// Takes the lock for unlocking expired holds. Its connection is not from the pool, because the
+/// lock ends with it.
 pub(in crate::store) async fn expiry_lock(
     pool: &MySqlPool,
 ) -> Result<Option<DatabaseLock>, StoreError> {
     let mut connection = connect(&pool.connect_options()).await?;
     let asked = sqlx::query_scalar::<_, Option<i64>>(EXPIRY_LOCK).fetch_one(&mut connection);
     let granted = match within(DATABASE_TIMEOUT, asked).await {
-        // Some clusters do not support named locks (`GET_LOCK`). Continue there as if the lock were granted. That is
-        // safe, because the lock only keeps several instances from doing the same work.
+        // Some clusters do not support named locks (`GET_LOCK`). Continue there as if the lock were
+        // granted. That is safe, because the lock only keeps several instances from doing the same
+        // work.
         Err(error) if topology::rejects_named_locks(&error) => Some(1),
         granted => granted?,
     };

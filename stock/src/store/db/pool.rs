@@ -32,7 +32,8 @@ impl Pool {
 
     /// A free connection.
     pub(in crate::store) async fn session(&self) -> Result<Session, StoreError> {
-        // Box these large futures. Otherwise the future of every request would reserve room for them.
+        // Box these large futures. Otherwise the future of every request would reserve room for
+        // them.
         Ok(match self {
             Self::MySql(server) => {
                 let (connection, connections) = Box::pin(server.acquire()).await?;

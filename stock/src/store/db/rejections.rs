@@ -23,8 +23,8 @@ impl Latest {
 
 /// The time at which the server last rejected work, although it responded.
 ///
-/// After a failover the old server may be read-only, and keep its connections. New ones lead to the new server. So older
-/// connections are not used again.
+/// After a failover the old server may be read-only, and keep its connections. New ones lead to the
+/// new server. So older connections are not used again.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rejections(pub(super) Latest);
 

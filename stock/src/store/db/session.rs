@@ -1,7 +1,8 @@
 //! A connection to a database of either kind.
 //!
-//! Each response is awaited for a limited time. A connection that is dropped in the middle of a statement or a transaction is
-//! closed, and the database rolls back. A pool would wait until it can be used again, which may never happen.
+//! Each response is awaited for a limited time. A connection that is dropped in the middle of a
+//! statement or a transaction is closed, and the database rolls back. A pool would wait until it
+//! can be used again, which may never happen.
 
 mod exchange;
 mod watch;
@@ -26,8 +27,9 @@ use crate::store::StoreError;
 /// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
 const BEGIN: &str = "BEGIN;SAVEPOINT begun";
 
-/// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error, as MariaDB does in a
-/// Galera cluster. The later statements then belong to a new transaction, which must not commit.
+/// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error,
+/// as MariaDB does in a Galera cluster. The later statements then belong to a new transaction,
+/// which must not commit.
 const COMMIT: &str = "RELEASE SAVEPOINT begun;COMMIT";
 
 /// How long a rollback is awaited. Then the connection is closed, which has the same effect.
@@ -39,12 +41,14 @@ enum Driver {
     Sqlite(PoolConnection<Sqlite>),
 }
 
-/// A connection of a pool. It is closed when it is dropped, unless it was given [`back`](Self::back).
+/// A connection of a pool. It is closed when it is dropped, unless it was given
+/// [`back`](Self::back).
 #[derive(Debug)]
 pub(in crate::store) struct Session {
     driver: Driver,
     is_transaction: bool,
-    /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first one.
+    /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first
+    /// one.
     is_used: bool,
     is_reusable: bool,
     /// `None` for SQLite.
@@ -79,8 +83,9 @@ impl Session {
 
     /// Begins a transaction that is going to write.
     ///
-    /// SQLite may end a transaction by itself, for example when the disk is full. The driver counts transactions that it
-    /// begins, and would reject all later ones. So they begin and end as plain statements.
+    /// SQLite may end a transaction by itself, for example when the disk is full. The driver counts
+    /// transactions that it begins, and would reject all later ones. So they begin and end as plain
+    /// statements.
     pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
         self.is_transaction = true;
         if let Driver::Sqlite(connection) = &mut self.driver {
@@ -89,9 +94,11 @@ impl Session {
         Ok(self)
     }
 
-    /// Runs statements in their order, up to the first that fails. In a transaction they share a round trip.
+    /// Runs statements in their order, up to the first that fails. In a transaction they share a
+    /// round trip.
     ///
-    /// The first statement of a session must be safe to retry: it is sent again if the server has closed the connection.
+    /// The first statement of a session must be safe to retry: it is sent again if the server has
+    /// closed the connection.
     pub(in crate::store) async fn run(
         &mut self,
         statements: &[Statement<'_>],
@@ -164,7 +171,8 @@ impl Session {
             .written)
     }
 
-    /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain no input of a user.
+    /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain
+    /// no input of a user.
     pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
         self.is_used = true;
         let text = sqlx::AssertSqlSafe(text);
@@ -185,12 +193,14 @@ impl Session {
         found.inspect_err(|error| self.note(error))
     }
 
-    /// All rows that a statement finds on MySQL or MariaDB, also uncommitted rows. Only outside of a transaction.
+    /// All rows that a statement finds on MySQL or MariaDB, also uncommitted rows. Only outside of
+    /// a transaction.
     pub(in crate::store) async fn all_uncommitted(
         &mut self,
         statement: &Statement<'_>,
     ) -> Result<Vec<Row>, StoreError> {
-        // Lower the isolation level without restoring it, because it applies only to the next statement.
+        // Lower the isolation level without restoring it, because it applies only to the next
+        // statement.
         let level = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
         self.text(format!("{level};{}", literals::filled(statement)))
             .await
@@ -206,7 +216,8 @@ impl Session {
         self.commit_after(&[]).await
     }
 
-    /// Runs statements, and commits unless one of them fails. On MySQL and MariaDB that is one round trip.
+    /// Runs statements, and commits unless one of them fails. On MySQL and MariaDB that is one
+    /// round trip.
     pub(in crate::store) async fn commit_after(
         mut self,
         statements: &[Statement<'_>],
@@ -236,7 +247,8 @@ impl Session {
         let watch = self.watch();
         let ended = async {
             match &mut self.driver {
-                // Send nothing if the transaction has run no statement, because the server does not know of it yet.
+                // Send nothing if the transaction has run no statement, because the server does not
+                // know of it yet.
                 Driver::MySql(..) if !self.is_used => {}
                 Driver::MySql(connection, _) => {
                     within(limit, connection.execute(text)).await?;
@@ -257,8 +269,9 @@ impl Session {
     pub(in crate::store) fn back(mut self) {
         self.is_reusable = true;
         if let Driver::MySql(connection, _) = &mut self.driver {
-            // sqlx pings a connection when it goes back to the pool, and that ping has no timeout. Add one, because a
-            // connection that does not respond would otherwise occupy its place in the pool forever.
+            // sqlx pings a connection when it goes back to the pool, and that ping has no timeout.
+            // Add one, because a connection that does not respond would otherwise occupy its place
+            // in the pool forever.
             tokio::spawn(tokio::time::timeout(
                 PING_TIMEOUT,
                 connection.return_to_pool(),

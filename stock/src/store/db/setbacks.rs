@@ -5,7 +5,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-/// Notifies subscribers when the database may have lost commits. All clones notify the same subscribers.
+/// Notifies subscribers when the database may have lost commits. All clones notify the same
+/// subscribers.
 #[derive(Debug, Clone, Default)]
 pub(in crate::store) struct Setbacks {
     reports: watch::Sender<()>,
@@ -22,8 +23,8 @@ impl Setbacks {
         self.reports.subscribe()
     }
 
-    /// Reports a connection to another server than the previous one. That server may lack the latest commits, of which a
-    /// cache knows before the change feed does.
+    /// Reports a connection to another server than the previous one. That server may lack the
+    /// latest commits, of which a cache knows before the change feed does.
     pub(super) fn note_server(&self, name: String) {
         let mut server = self.server.lock();
         if server.as_ref().is_some_and(|previous| *previous != name) {

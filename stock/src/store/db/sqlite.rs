@@ -13,7 +13,8 @@ use crate::store::StoreError;
 
 pub(in crate::store) use self::migrate::migrate;
 
-/// Takes SQLite's write lock at once. A transaction that reads first and writes later fails if another one wrote in between.
+/// Takes SQLite's write lock at once. A transaction that reads first and writes later fails if
+/// another one wrote in between.
 pub(super) const BEGIN: &str = "BEGIN IMMEDIATE";
 
 /// How long a writer of another process is awaited.
@@ -26,14 +27,16 @@ const READERS: u32 = 4;
 
 /// Opens a file, or makes it. Returns the connection for writes and those for reads.
 ///
-/// Writers of this process take turns with one connection: SQLite lets waiting writers poll, and some starve.
+/// Writers of this process take turns with one connection: SQLite lets waiting writers poll, and
+/// some starve.
 pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], StoreError> {
     let options = SqliteConnectOptions::new()
         .filename(&url.path)
         .create_if_missing(true)
         .busy_timeout(BUSY_TIMEOUT)
         .journal_mode(SqliteJournalMode::Wal)
-        // Sync at every commit. Otherwise a power failure loses the commits since the last checkpoint.
+        // Sync at every commit. Otherwise a power failure loses the commits since the last
+        // checkpoint.
         .synchronous(SqliteSynchronous::Full)
         // Use a full fsync on macOS, where a plain fsync leaves the data in the disk's cache.
         .pragma("fullfsync", "ON");
@@ -59,8 +62,8 @@ pub(in crate::store) async fn open_read_only(url: &SqliteUrl) -> Result<SqlitePo
     Ok(SqlitePool::connect_with(options).await?)
 }
 
-/// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL on. So if several processes
-/// open a new file at once, all but one try again.
+/// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL
+/// on. So if several processes open a new file at once, all but one try again.
 async fn writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
     let until = Instant::now() + BUSY_TIMEOUT;
     loop {
@@ -86,7 +89,8 @@ mod tests {
 
     use super::*;
 
-    /// Durability depends on these settings. They must hold for every connection that writes, also for later ones.
+    /// Durability depends on these settings. They must hold for every connection that writes, also
+    /// for later ones.
     #[tokio::test]
     async fn every_sqlite_write_connection_uses_wal_and_full_sync() {
         let folder = tempfile::TempDir::new().unwrap();

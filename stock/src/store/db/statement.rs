@@ -1,11 +1,12 @@
 //! A statement, and the values that it takes.
 //!
-//! Sets of rows are JSON arrays, which the database unpacks. MySQL and MariaDB join a set in its own order
-//! (`STRAIGHT_JOIN`), by the index that is named. Otherwise they read small tables from end to end, and lock each row that
-//! they read. A `LIMIT` keeps the order of a sorted set: without it they may leave out the sorting.
+//! Sets of rows are JSON arrays, which the database unpacks. MySQL and MariaDB join a set in its
+//! own order (`STRAIGHT_JOIN`), by the index that is named. Otherwise they read small tables from
+//! end to end, and lock each row that they read. A `LIMIT` keeps the order of a sorted set: without
+//! it they may leave out the sorting.
 //!
-//! A text in such an array travels as [`Hex`]. MariaDB before 10.6.20, 10.11.10 and 11.4.4 does not undo the escapes of
-//! JSON in `JSON_TABLE` (MDEV-27412).
+//! A text in such an array travels as [`Hex`]. MariaDB before 10.6.20, 10.11.10 and 11.4.4 does not
+//! undo the escapes of JSON in `JSON_TABLE` (MDEV-27412).
 //!
 //! Times are read and given as microseconds since 1970. SQLite's own clock has milliseconds.
 
@@ -27,8 +28,9 @@ macro_rules! micros {
     };
 }
 
-/// The expression that reads a [`Hex`] from this column: an id in `ascii` or a text in `utf8` on MySQL and MariaDB, or
-/// either on `sqlite`. The column of a `JSON_TABLE` needs two characters for each byte.
+/// The expression that reads a [`Hex`] from this column: an id in `ascii` or a text in `utf8` on
+/// MySQL and MariaDB, or either on `sqlite`. The column of a `JSON_TABLE` needs two characters for
+/// each byte.
 macro_rules! unhex {
     (ascii, $column:literal) => {
         concat!(
@@ -51,7 +53,8 @@ macro_rules! unhex {
 
 pub(in crate::store) use {micros, unhex};
 
-/// A text in a set of [rows](Statement::rows), written as hexadecimal digits. The statement reads it with [`unhex`].
+/// A text in a set of [rows](Statement::rows), written as hexadecimal digits. The statement reads
+/// it with [`unhex`].
 #[derive(Debug, Clone, Copy)]
 pub(in crate::store) struct Hex<'a>(pub(in crate::store) &'a str);
 
@@ -85,7 +88,8 @@ impl Sql {
 pub(in crate::store) enum Value<'a> {
     Number(Option<u64>),
     Text(Option<Cow<'a, str>>),
-    /// The rows after `VALUES`, or one list after `IN`: literals for MySQL and MariaDB, and JSON for SQLite.
+    /// The rows after `VALUES`, or one list after `IN`: literals for MySQL and MariaDB, and JSON
+    /// for SQLite.
     Tuples(Vec<Vec<Value<'a>>>),
 }
 
@@ -129,7 +133,8 @@ pub(in crate::store) struct Statement<'a> {
 }
 
 impl<'a> Statement<'a> {
-    /// A statement with its first values. The others follow with [`bind`](Self::bind) and [`rows`](Self::rows).
+    /// A statement with its first values. The others follow with [`bind`](Self::bind) and
+    /// [`rows`](Self::rows).
     pub(in crate::store) fn new(
         sql: &'static Sql,
         values: impl IntoIterator<Item = Value<'a>>,
@@ -141,7 +146,8 @@ impl<'a> Statement<'a> {
         }
     }
 
-    /// Makes it a conflict if the statement writes another number of rows: one of them was not as it was read.
+    /// Makes it a conflict if the statement writes another number of rows: one of them was not as
+    /// it was read.
     pub(in crate::store) fn must_write(mut self, rows: usize) -> Self {
         self.must_write = Some(rows);
         self
@@ -153,8 +159,8 @@ impl<'a> Statement<'a> {
         self
     }
 
-    /// Any number of rows as one value: a JSON array of arrays, which the database unpacks. A user's text must be a
-    /// [`Hex`].
+    /// Any number of rows as one value: a JSON array of arrays, which the database unpacks. A
+    /// user's text must be a [`Hex`].
     pub(in crate::store) fn rows<R: Serialize>(
         mut self,
         rows: impl IntoIterator<Item = R>,
@@ -168,7 +174,8 @@ impl<'a> Statement<'a> {
     }
 }
 
-/// Sorts the keys for a statement, and removes duplicates. A join would find a row once for each of them.
+/// Sorts the keys for a statement, and removes duplicates. A join would find a row once for each of
+/// them.
 pub(in crate::store) fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut items: Vec<_> = items.collect();
     items.sort_unstable();

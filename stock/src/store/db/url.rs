@@ -15,7 +15,8 @@ pub const ALLOWED: &str =
 /// Advice for a user or a password with characters that separate the parts of a URL.
 const ENCODE: &str = "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
 
-/// The parameters that the MySQL driver knows. It ignores all others, for example `ssl_mode=REQUIRED`.
+/// The parameters that the MySQL driver knows. It ignores all others, for example
+/// `ssl_mode=REQUIRED`.
 const MYSQL_PARAMETERS: &str = "charset, collation, socket, ssl-ca, ssl-cert, ssl-key, ssl-mode, sslca, sslcert, sslkey, \
                                 sslmode, statement-cache-capacity, time-zone, timezone";
 
@@ -66,9 +67,9 @@ pub struct MySqlUrl {
     shown: String,
 }
 
-// Declare the URL unwind-safe, because released programs may pass it through `catch_unwind`. The compiler cannot derive
-// that, because the driver's options cache a TLS connector. That cache is set only once, so a panic cannot leave it
-// half written.
+// Declare the URL unwind-safe, because released programs may pass it through `catch_unwind`. The
+// compiler cannot derive that, because the driver's options cache a TLS connector. That cache is
+// set only once, so a panic cannot leave it half written.
 impl std::panic::UnwindSafe for MySqlUrl {}
 impl std::panic::RefUnwindSafe for MySqlUrl {}
 
@@ -145,7 +146,8 @@ pub struct InvalidDatabaseUrl {
 
 /// A URL without its password and its parameters, also if it cannot be parsed.
 ///
-/// Everything between the user and the last `@` counts as the password. Without an `@`, a port that is not a number counts as one.
+/// Everything between the user and the last `@` counts as the password. Without an `@`, a port that
+/// is not a number counts as one.
 #[must_use]
 pub fn mask(text: &str) -> String {
     let is_scheme = |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric());
@@ -160,9 +162,9 @@ pub fn mask(text: &str) -> String {
         |text: &str| text.split(['?', '#']).next().unwrap_or_default().to_owned();
     let Some((secret, place)) = rest.rsplit_once('@') else {
         let place = without_parameters(rest);
-        // The text has no `@`, but may still contain a password, as in `mysql://user:secret`. So split a URL at its
-        // first colon, and hide the rest below unless it is a port. An IPv6 host in brackets has colons of its own, so
-        // split that at the last colon.
+        // The text has no `@`, but may still contain a password, as in `mysql://user:secret`. So
+        // split a URL at its first colon, and hide the rest below unless it is a port. An IPv6 host
+        // in brackets has colons of its own, so split that at the last colon.
         let is_url = !scheme.is_empty() && !place.starts_with('[');
         let after_host = if is_url {
             place.split_once(':')
@@ -179,7 +181,8 @@ pub fn mask(text: &str) -> String {
         };
     };
     if secret.contains('?') && secret.contains('=') {
-        // Hide everything after the scheme, because the `@` may be inside a parameter such as a password.
+        // Hide everything after the scheme, because the `@` may be inside a parameter such as a
+        // password.
         return format!("{scheme}***");
     }
     let user = match secret.split_once(':') {
@@ -189,7 +192,8 @@ pub fn mask(text: &str) -> String {
     format!("{scheme}{user}@{}", without_parameters(place))
 }
 
-/// Whether the text after the first colon is a port, and perhaps more hosts. Otherwise it may be a password.
+/// Whether the text after the first colon is a port, and perhaps more hosts. Otherwise it may be a
+/// password.
 fn is_end_of_hosts(text: &str) -> bool {
     let hosts = text.split('/').next().unwrap_or_default();
     let Some((port, others)) = hosts.split_once(',') else {
@@ -215,8 +219,8 @@ fn is_port(text: &str) -> bool {
 }
 
 fn mysql(text: &str) -> Result<MySqlUrl, String> {
-    // Check for unescaped characters in the password first. The URL parser would take a part of such a password for the
-    // host, and show it in its error.
+    // Check for unescaped characters in the password first. The URL parser would take a part of
+    // such a password for the host, and show it in its error.
     let (scheme, rest) = text.split_once("://").ok_or("`://` is missing")?;
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (server, rest) = rest.split_at(end);
@@ -264,8 +268,8 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
 }
 
 fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
-    // Reject control characters. They would become part of the file's name, so SQLite would create a second, empty
-    // database.
+    // Reject control characters. They would become part of the file's name, so SQLite would create
+    // a second, empty database.
     match rest.chars().find(|character| character.is_control()) {
         Some('\r') => return Err("it has a carriage return (\\r), as lines from Windows do".into()),
         Some(other) => return Err(format!("it has the control character {other:?}")),

@@ -14,7 +14,8 @@ fn sqlite(code: u32, message: &str) -> Code {
     sorted(sort_sqlite(code, message)).code()
 }
 
-/// Each of these responses means "try again" or "not now", so the client gets a 503 with `Retry-After`.
+/// Each of these responses means "try again" or "not now", so the client gets a 503 with
+/// `Retry-After`.
 #[test]
 fn transient_mysql_errors_map_to_retryable_error_codes() {
     for (number, message, code) in [

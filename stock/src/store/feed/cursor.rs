@@ -10,7 +10,8 @@ const MAX_GAPS_IN_TEXT: usize = 2_000;
 
 /// A set of log numbers: all up to the newest one, except for gaps. As text `1200,1187-1190`.
 ///
-/// A consumer's cursor has the numbers that it has received, and those that will never have an entry.
+/// A consumer's cursor has the numbers that it has received, and those that will never have an
+/// entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct ChangeCursor {
     /// Sorted and not empty, with a gap between any two. Numbers begin at 1.

@@ -1,21 +1,27 @@
-//! Moves the head of the feed on MySQL and MariaDB. All instances share it, in a row of `stock_feed`.
+//! Moves the head of the feed on MySQL and MariaDB. All instances share it, in a row of
+//! `stock_feed`.
 //!
-//! What a head says stays true. So any instance may store its head over that of another one, without a lock.
+//! What a head says stays true. So any instance may store its head over that of another one,
+//! without a lock.
 //!
-//! A gap closes only if no transaction can fill it. That takes three steps, and none of them needs a clock:
+//! A gap closes only if no transaction can fill it. That takes three steps, and none of them needs
+//! a clock:
 //!
-//! 1. An entry above the gap is committed. The server counts upwards, so the gap's numbers are taken, or never will be.
-//! 2. Every `INSERT` into the log that was running then has ended (`writers`). So each number of a transaction that can
-//!    still commit has its row.
+//! 1. An entry above the gap is committed. The server counts upwards, so the gap's numbers are
+//!    taken, or never will be.
+//! 2. Every `INSERT` into the log that was running then has ended (`writers`). So each number of a
+//!    transaction that can still commit has its row.
 //! 3. After that, a read with `READ UNCOMMITTED` finds no row in the gap.
 //!
-//! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes behind them wait.
+//! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes behind them
+//! wait.
 //!
-//! Storing the head is a commit, which makes the head's entries durable. So an instance hands out a head only after it
-//! has stored that head itself, on the connection that read it. A read-only server is the exception.
+//! Storing the head is a commit, which makes the head's entries durable. So an instance hands out a
+//! head only after it has stored that head itself, on the connection that read it. A read-only
+//! server is the exception.
 //!
-//! Each instance moves the head once a second, so a first cursor needs to read only a second's entries. While consumers
-//! wait, the instance moves it more often, once for all of them.
+//! Each instance moves the head once a second, so a first cursor needs to read only a second's
+//! entries. While consumers wait, the instance moves it more often, once for all of them.
 
 use super::stored::{MAX_GAPS, numbers_in};
 use super::{ChangeCursor, Head, pruned, writers};
@@ -28,10 +34,12 @@ use crate::store::db::statement::{Sql, Statement};
 /// How many numbers are read at once.
 const PAGE: usize = 2_000;
 
-/// If the head is further behind, it passes over entries that are older than a minute without reading them.
+/// If the head is further behind, it passes over entries that are older than a minute without
+/// reading them.
 const MAX_BACKLOG: u64 = 100_000;
 
-/// How often the head is stored before a conflict is reported. Nodes of a cluster reject one of two simultaneous writes.
+/// How often the head is stored before a conflict is reported. Nodes of a cluster reject one of two
+/// simultaneous writes.
 const ATTEMPTS: u32 = 3;
 
 const READ: Sql = Sql::same(
@@ -101,7 +109,8 @@ async fn decide(
     }
 }
 
-/// Returns the gaps that no transaction will fill. `written` remembers up to which number all statements have ended.
+/// Returns the gaps that no transaction will fill. `written` remembers up to which number all
+/// statements have ended.
 async fn unused(
     session: &mut Session,
     gaps: ChangeCursor,
@@ -114,9 +123,9 @@ async fn unused(
     let written = if let Some(written) = *written {
         written
     } else {
-        // A gap is a range of log ids without a committed row. Most gaps belong to open transactions that have already
-        // inserted their rows, so rule those out first. If no gap remains, return at once, without waiting for running
-        // inserts to end.
+        // A gap is a range of log ids without a committed row. Most gaps belong to open
+        // transactions that have already inserted their rows, so rule those out first. If no gap
+        // remains, return at once, without waiting for running inserts to end.
         let empty = without_rows(session, &gaps).await?;
         let Some(first) = empty.ranges().first() else {
             return Ok(empty);
@@ -137,7 +146,8 @@ fn with_few_gaps(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
 
 /// Returns the first of these numbers that have a committed entry.
 ///
-/// NOTE: this must be one statement. Then an entry is never found without the earlier ones of its record.
+/// NOTE: this must be one statement. Then an entry is never found without the earlier ones of its
+/// record.
 async fn committed(session: &mut Session, among: &ChangeCursor) -> Result<Vec<u64>, StoreError> {
     if among.is_empty() {
         return Ok(Vec::new());
@@ -154,7 +164,8 @@ async fn without_rows(
     if gaps.is_empty() {
         return Ok(ChangeCursor::default());
     }
-    // Lower the isolation level without restoring it, because it applies only to the next statement.
+    // Lower the isolation level without restoring it, because it applies only to the next
+    // statement.
     let text = format!(
         "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED; {}",
         select(gaps)
@@ -168,7 +179,8 @@ async fn without_rows(
     ))
 }
 
-/// A statement that finds these numbers in the log. They are literals, so that the server reads only these ranges.
+/// A statement that finds these numbers in the log. They are literals, so that the server reads
+/// only these ranges.
 fn select(numbers: &ChangeCursor) -> String {
     let ranges: Vec<_> = numbers
         .ranges()
@@ -179,8 +191,8 @@ fn select(numbers: &ChangeCursor) -> String {
     format!("SELECT id FROM product_stock_logs FORCE INDEX (PRIMARY) WHERE {ranges} ORDER BY id")
 }
 
-/// Stores the head. Other sessions can see a commit a moment before it is on disk. This commit reaches the disk after all
-/// those that the head has seen.
+/// Stores the head. Other sessions can see a commit a moment before it is on disk. This commit
+/// reaches the disk after all those that the head has seen.
 async fn store(session: &mut Session, head: &ChangeCursor) -> Result<(), StoreError> {
     let text = head.to_string();
     let mut attempt = 1;

@@ -1,8 +1,9 @@
 //! The account of pruned log entries on MySQL and MariaDB, in a row of `stock_feed`.
 //!
-//! A number below the oldest entry was pruned, or never used. Only the first means that a consumer has missed something.
-//! This version notes what it prunes. Older versions do not, so numbers that leave the log without a note count as pruned,
-//! unless the versions of the records show that no entry is missing.
+//! A number below the oldest entry was pruned, or never used. Only the first means that a consumer
+//! has missed something. This version notes what it prunes. Older versions do not, so numbers that
+//! leave the log without a note count as pruned, unless the versions of the records show that no
+//! entry is missing.
 
 use super::ChangeCursor;
 use super::stored::{MAX_GAPS, numbers_in};
@@ -22,7 +23,8 @@ const READ: Sql = Sql::same(
     LEFT JOIN stock_feed ON name = 'pruned'",
 );
 
-/// How many deleted entries the account does not have. A record has had one entry for each version, from 0 on.
+/// How many deleted entries the account does not have. A record has had one entry for each version,
+/// from 0 on.
 const UNACCOUNTED: Sql = Sql::same(
     "SELECT CAST((SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
         - (SELECT COUNT(*) FROM product_stock_logs)
@@ -51,7 +53,8 @@ pub(in crate::store) struct Account {
     newest: Option<u64>,
 }
 
-/// Returns the numbers of the head whose entries were pruned, or may have been. The head must have been read before.
+/// Returns the numbers of the head whose entries were pruned, or may have been. The head must have
+/// been read before.
 pub(super) async fn numbers(
     session: &mut Session,
     head: &ChangeCursor,
@@ -62,8 +65,8 @@ pub(super) async fn numbers(
             session.execute(Statement::new(&LOCK, [])).await?;
             account.write(session).await
         };
-        // `check` has updated the list of pruned log ids, so try to save it. Ignore a read-only server or a conflict,
-        // because the next call can compute the same update again.
+        // `check` has updated the list of pruned log ids, so try to save it. Ignore a read-only
+        // server or a conflict, because the next call can compute the same update again.
         match stored.await {
             Ok(()) | Err(StoreError::ReadOnly(_) | StoreError::Conflict(_)) => {}
             Err(error) => return Err(error),
@@ -84,7 +87,8 @@ impl Account {
         Ok(account)
     }
 
-    /// Notes that the transaction has pruned the entries with these numbers. `deleted` of them were still there.
+    /// Notes that the transaction has pruned the entries with these numbers. `deleted` of them were
+    /// still there.
     pub(in crate::store) async fn note(
         mut self,
         session: &mut Session,
@@ -93,25 +97,27 @@ impl Account {
         deleted: u64,
     ) -> Result<(), StoreError> {
         self.pruned = self.pruned.union(&ChangeCursor::of(numbers));
-        // The pruned log ids are stored as ranges, and each id that was never used leaves a gap between two ranges.
-        // Keep only the newest `MAX_GAPS` gaps, and count the older ones as pruned, so that the stored list stays
-        // short.
+        // The pruned log ids are stored as ranges, and each id that was never used leaves a gap
+        // between two ranges. Keep only the newest `MAX_GAPS` gaps, and count the older ones as
+        // pruned, so that the stored list stays short.
         if let Some(gap) = self.pruned.gaps().ranges().iter().nth_back(MAX_GAPS) {
             self.pruned = self.pruned.union(&head.up_to(gap.end - 1));
         }
         self.removed += deleted;
-        // An older version of this program may prune at the same time, and does not record what it deletes. So mark the
-        // ids below the remaining log as accounted for (`checked`) only if this transaction has deleted all of
-        // `numbers` itself, starting at the oldest entry. The older version starts at that entry too: if it came first,
-        // this condition is false, and if it comes second, it waits for this transaction's row lock.
+        // An older version of this program may prune at the same time, and does not record what it
+        // deletes. So mark the ids below the remaining log as accounted for (`checked`) only if
+        // this transaction has deleted all of `numbers` itself, starting at the oldest entry. The
+        // older version starts at that entry too: if it came first, this condition is false, and if
+        // it comes second, it waits for this transaction's row lock.
         let is_undisturbed =
             numbers.first() == self.oldest.as_ref() && deleted == numbers.len() as u64;
         if is_undisturbed {
             let rest = Self::read(session).await?;
             self.checked = self.checked.union(&rest.below_oldest(head));
             if rest.oldest.is_none() && head.gaps().is_empty() {
-                // The log is now empty. Older versions of this program delete entries without counting them in
-                // `removed`, so add those entries to the count. Their ids are in `pruned` by now.
+                // The log is now empty. Older versions of this program delete entries without
+                // counting them in `removed`, so add those entries to the count. Their ids are in
+                // `pruned` by now.
                 let unaccounted = unaccounted(session).await?;
                 self.removed = rest.removed.saturating_add_signed(unaccounted);
             }
@@ -124,7 +130,8 @@ impl Account {
         self.pruned.newest()
     }
 
-    /// Begins anew at a skipped number. No earlier cursor has it, so smaller numbers need no account.
+    /// Begins anew at a skipped number. No earlier cursor has it, so smaller numbers need no
+    /// account.
     pub(super) async fn restart_at(
         mut self,
         session: &mut Session,
@@ -147,7 +154,8 @@ impl Account {
         })
     }
 
-    /// Accounts for the numbers that have left the log without a note. Returns whether there were any.
+    /// Accounts for the numbers that have left the log without a note. Returns whether there were
+    /// any.
     async fn check(
         &mut self,
         session: &mut Session,

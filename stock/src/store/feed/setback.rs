@@ -1,11 +1,13 @@
-//! Notices that the database has gone back in time: by a failover that loses changes, a restore, or a `TRUNCATE` of the log.
+//! Notices that the database has gone back in time: by a failover that loses changes, a restore, or
+//! a `TRUNCATE` of the log.
 //!
-//! The log would then use numbers again that cursors already have. So it numbers on far above them, and a skipped number
-//! counts as pruned. No earlier cursor has that number, so each gets 410.
+//! The log would then use numbers again that cursors already have. So it numbers on far above them,
+//! and a skipped number counts as pruned. No earlier cursor has that number, so each gets 410.
 //!
-//! To notice that, a process checks the newest entry that it has seen before it moves the head. The entry must be
-//! unchanged, or pruned. Otherwise the caches are cleared too. They are also cleared when a connection reaches another
-//! server, because they can know commits that the head does not have yet.
+//! To notice that, a process checks the newest entry that it has seen before it moves the head. The
+//! entry must be unchanged, or pruned. Otherwise the caches are cleared too. They are also cleared
+//! when a connection reaches another server, because they can know commits that the head does not
+//! have yet.
 
 use super::pruned::Account;
 use super::{ChangeCursor, Head, sqlite_head};
@@ -14,7 +16,8 @@ use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Store, StoreError, facts};
 
-/// The least distance from a known number to the skipped one. No log grows that much between two heads.
+/// The least distance from a known number to the skipped one. No log grows that much between two
+/// heads.
 const STRIDE: u64 = 1_000_000_000;
 
 /// Makes a statement that reads a [`Mark`], from what follows the table.
@@ -39,12 +42,14 @@ const NEWEST: Sql = mark!("ORDER BY id DESC LIMIT 1");
 
 const BY_NUMBER: Sql = mark!("WHERE id = ?");
 
-/// Every release raises `pruned_version` when it prunes. The value 0 also means that nothing was pruned.
+/// Every release raises `pruned_version` when it prunes. The value 0 also means that nothing was
+/// pruned.
 const WAS_PRUNED: Sql = Sql::same(
     "SELECT id FROM product_stocks WHERE id = ? AND pruned_version >= ? AND pruned_version > 0",
 );
 
-/// An entry with its own number raises the table's counter, also on replicas. `ALTER TABLE` would need another right.
+/// An entry with its own number raises the table's counter, also on replicas. `ALTER TABLE` would
+/// need another right.
 const RAISE_COUNTER: Sql = Sql::same(
     "INSERT INTO product_stock_logs (id, version, request_id, stock_id, variant_id, warehouse_id, position, action, quantity,
         before_stock, before_available, before_locked, before_reserved,
@@ -79,17 +84,20 @@ impl Store {
         self.skip_numbers(None).await
     }
 
-    /// Returns the stored head. If the log has lost changes since the last call, numbers are skipped first.
+    /// Returns the stored head. If the log has lost changes since the last call, numbers are
+    /// skipped first.
     pub(super) async fn checked_head(&self, session: &mut Session) -> Result<Head, StoreError> {
         let mut seen = self.seen.lock().await;
         let mut head = self.stored_head(session).await?;
-        // NOTE: read the newest log entry after `head`, which says how far consumers may read the log. In the other
-        // order, `head` could include entries after `newest`, and the next call would not notice if they were lost.
+        // NOTE: read the newest log entry after `head`, which says how far consumers may read the
+        // log. In the other order, `head` could include entries after `newest`, and the next call
+        // would not notice if they were lost.
         let mut newest = find(session, Statement::new(&NEWEST, [])).await?;
         if seen.is_lost(self, session, &head, newest).await? {
-            // Log entries that this process has seen are gone, for example after a restore. Make the log's ids jump far
-            // ahead, so that no id is used twice. Do that before reporting the loss: on a replica that merely lags,
-            // this write fails, so there is no false alarm.
+            // Log entries that this process has seen are gone, for example after a restore. Make
+            // the log's ids jump far ahead, so that no id is used twice. Do that before reporting
+            // the loss: on a replica that merely lags, this write fails, so there is no false
+            // alarm.
             self.skip_numbers(Some(seen.number)).await?;
             tracing::error!(
                 "the database has gone back in time, and has lost changes: the caches are cleared, and consumers of the \
@@ -105,7 +113,8 @@ impl Store {
         Ok(head)
     }
 
-    /// Numbers on far above all that was handed out. Does nothing if another instance has skipped past `seen`.
+    /// Numbers on far above all that was handed out. Does nothing if another instance has skipped
+    /// past `seen`.
     async fn skip_numbers(&self, seen: Option<u64>) -> Result<(), StoreError> {
         let mut session = self.transactions.session().await?.begin().await?;
         let account = if self.has_log_gaps() {
@@ -120,9 +129,9 @@ impl Store {
         if seen.is_some_and(|seen| noted >= seen + STRIDE / 2) {
             return session.rollback().await;
         }
-        // Raise the log's next id far above all known ids, and at least to the current time in microseconds. The time
-        // matters if the same backup is restored twice: the backup does not know the ids that were used after the first
-        // restore, but the clock has passed them.
+        // Raise the log's next id far above all known ids, and at least to the current time in
+        // microseconds. The time matters if the same backup is restored twice: the backup does not
+        // know the ids that were used after the first restore, but the clock has passed them.
         let known = self.stored_head(&mut session).await?.newest;
         let skipped = facts::now_in_micros().max(known.max(seen.unwrap_or(0)) + STRIDE);
         let request_id = format!("skipped {skipped}");
@@ -141,9 +150,9 @@ impl Store {
 }
 
 impl Head {
-    /// Whether a cursor is from before a loss of changes. After a restore, the log jumps to one very large number,
-    /// and marks it as pruned. Ordinary pruning marks the numbers right after the cursor. So a single, distant pruned
-    /// number means a restore.
+    /// Whether a cursor is from before a loss of changes. After a restore, the log jumps to one
+    /// very large number, and marks it as pruned. Ordinary pruning marks the numbers right after
+    /// the cursor. So a single, distant pruned number means a restore.
     pub(crate) fn has_gone_back_since(&self, cursor: &ChangeCursor) -> bool {
         let missed = self.pruned.without(cursor);
         missed.ranges().first().is_some_and(|first| {
@@ -176,8 +185,9 @@ impl Seen {
         if !session.all(record).await?.is_empty() {
             return Ok(false);
         }
-        // The entry that this process saw earlier is no longer in the log. It counts as lost unless it was pruned on
-        // purpose. Read the pruned ids again, because the pruning may have happened after the caller read them.
+        // The entry that this process saw earlier is no longer in the log. It counts as lost unless
+        // it was pruned on purpose. Read the pruned ids again, because the pruning may have
+        // happened after the caller read them.
         let pruned = store.stored_head(session).await?.pruned;
         Ok(!pruned.contains(entry.id))
     }

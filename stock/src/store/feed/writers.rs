@@ -1,7 +1,7 @@
 //! Finds out when the numbers that writers have taken are visible as rows of the log.
 //!
-//! An `INSERT` takes its numbers first, and adds its rows a moment later. So a gap without rows is unused only if the
-//! statements have ended that were running when a larger number was committed.
+//! An `INSERT` takes its numbers first, and adds its rows a moment later. So a gap without rows is
+//! unused only if the statements have ended that were running when a larger number was committed.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use crate::store::StoreError;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
-/// The time for statements of other database users, which the process list shows only with the privilege `PROCESS`.
+/// The time for statements of other database users, which the process list shows only with the
+/// privilege `PROCESS`.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// How often the process list is read before the gaps are left for the next call.
@@ -24,9 +25,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const ROLE: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('read_only', 'innodb_read_only', 'wsrep_on', 'group_replication_single_primary_mode')";
 
-/// The sessions that may be adding log entries, or whose statement cannot be seen at the moment. The backslashes keep the
-/// pattern from matching this statement. The server's own threads are left out: an idle replication
-/// thread shows no statement for as long as it runs.
+/// The sessions that may be adding log entries, or whose statement cannot be seen at the moment.
+/// The backslashes keep the pattern from matching this statement. The server's own threads are left
+/// out: an idle replication thread shows no statement for as long as it runs.
 const INSERTING: &str = r"SELECT CAST(ID AS SIGNED) AS id, CAST(INFO AS CHAR) AS text, CAST(DATABASE() AS CHAR) AS here
     FROM information_schema.PROCESSLIST
     WHERE (DB IS NULL OR DB = DATABASE()) AND USER NOT IN ('system user', 'event_scheduler')
@@ -49,16 +50,18 @@ enum Role {
     ReadOnly,
 }
 
-/// Returns a number below which every entry that will ever be committed has its row in the log by now. It is 0, or lies
-/// between `first` and `newest`. The entry `newest` must have been committed before the call.
+/// Returns a number below which every entry that will ever be committed has its row in the log by
+/// now. It is 0, or lies between `first` and `newest`. The entry `newest` must have been committed
+/// before the call.
 pub(super) async fn written_up_to(
     session: &mut Session,
     first: u64,
     newest: u64,
 ) -> Result<u64, StoreError> {
     match role(session).await? {
-        // A replica cannot see which inserts still run on the primary, so return 0, which promises nothing. Instances
-        // that use the primary find out which log ids stay unused, and store that in the database.
+        // A replica cannot see which inserts still run on the primary, so return 0, which promises
+        // nothing. Instances that use the primary find out which log ids stay unused, and store
+        // that in the database.
         Role::ReadOnly => Ok(0),
         Role::ClusterNode => minute_old(session, first, newest).await,
         Role::Primary => match inserts_have_ended(session).await {
@@ -73,8 +76,8 @@ pub(super) async fn written_up_to(
     }
 }
 
-/// Returns the number of a late entry between `first` and `last` that is older than a minute, or 0. Transactions take less
-/// time, so those with smaller numbers have ended.
+/// Returns the number of a late entry between `first` and `last` that is older than a minute, or 0.
+/// Transactions take less time, so those with smaller numbers have ended.
 pub(super) async fn minute_old(
     session: &mut Session,
     mut first: u64,
@@ -110,7 +113,8 @@ async fn role(session: &mut Session) -> Result<Role, StoreError> {
     Ok(role)
 }
 
-/// Waits a moment for the statements that are adding log entries. Returns whether all of them have ended.
+/// Waits a moment for the statements that are adding log entries. Returns whether all of them have
+/// ended.
 async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
     tokio::time::sleep(GRACE).await;
     let mut running = inserting(session).await?;

@@ -1,4 +1,5 @@
-//! The holds whose time is over, in the order of their index. So a page reads a page, however many holds are due.
+//! The holds whose time is over, in the order of their index. So a page reads a page, however many
+//! holds are due.
 
 use std::time::UNIX_EPOCH;
 
@@ -7,7 +8,8 @@ use crate::domain::hold::Hold;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError};
 
-/// Takes the time of the cursor twice, its number, and the size. SQLite would sort all that an OR finds.
+/// Takes the time of the cursor twice, its number, and the size. SQLite would sort all that an OR
+/// finds.
 const DUE: Sql = select!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
         WHERE h.expires_at <= UTC_TIMESTAMP(6)
@@ -51,7 +53,8 @@ pub(crate) struct DueHolds {
 }
 
 impl Store {
-    /// A page of the holds whose time is over by the database's clock, by number. The cursor is the number of the last hold.
+    /// A page of the holds whose time is over by the database's clock, by number. The cursor is the
+    /// number of the last hold.
     pub async fn expired_holds(
         &self,
         after: Option<u64>,

@@ -1,4 +1,5 @@
-//! Pages of the holds of an order or a record, newest first. The cursor is the number of the last hold.
+//! Pages of the holds of an order or a record, newest first. The cursor is the number of the last
+//! hold.
 
 use super::hold;
 use crate::domain::hold::Hold;
@@ -7,7 +8,8 @@ use crate::domain::request::OrderId;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError};
 
-/// A warehouse that is NULL means all warehouses. In SQLite, the plus sign rules out the primary key.
+/// A warehouse that is NULL means all warehouses. In SQLite, the plus sign rules out the primary
+/// key.
 const OF_ORDER: Sql = select!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_order)
         WHERE order_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id < ? ORDER BY id DESC LIMIT ?",
@@ -23,7 +25,8 @@ const OPEN_OF_RECORD: Sql = select!(
 );
 
 impl Store {
-    /// A page of an order's holds, newest first, also of closed ones. The cursor is the number of the last hold.
+    /// A page of an order's holds, newest first, also of closed ones. The cursor is the number of
+    /// the last hold.
     pub async fn holds(
         &self,
         order_id: &OrderId,

@@ -1,4 +1,5 @@
-//! Removes the orders whose holds have all been closed for long. A part of an order would misstate the rest.
+//! Removes the orders whose holds have all been closed for long. A part of an order would misstate
+//! the rest.
 
 use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -8,7 +9,8 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Hex, Sql, Statement, unhex};
 use crate::store::{PageSize, Store, StoreError, customers};
 
-/// The holds above a number. For each: whether it was made before a time, and whether it has been closed since before.
+/// The holds above a number. For each: whether it was made before a time, and whether it has been
+/// closed since before.
 const AGES_OF_HOLDS: Sql = Sql {
     mysql: "SELECT id, order_id, created_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_old,
             state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_over
@@ -18,7 +20,8 @@ const AGES_OF_HOLDS: Sql = Sql {
         FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
 };
 
-/// A row for each order: its id if one of its holds has not been closed since before a time, and else NULL.
+/// A row for each order: its id if one of its holds has not been closed since before a time, and
+/// else NULL.
 const IN_USE: Sql = Sql {
     mysql: concat!("SELECT (SELECT order_id FROM stock_holds FORCE INDEX (stock_holds_order)
             WHERE (state = 'open' OR updated_at >= '1970-01-01' + INTERVAL ? MICROSECOND)
@@ -43,10 +46,11 @@ const DELETE_CLOSED_HOLDS: Sql = Sql {
 };
 
 impl Store {
-    /// Removes the holds of each order whose holds have all been closed since before this time, page by page. Returns
-    /// how many.
+    /// Removes the holds of each order whose holds have all been closed since before this time,
+    /// page by page. Returns how many.
     ///
-    /// Reads the holds in the order in which they were made, up to the first page without an old one.
+    /// Reads the holds in the order in which they were made, up to the first page without an old
+    /// one.
     pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let before = before
             .duration_since(UNIX_EPOCH)
@@ -82,8 +86,8 @@ impl Store {
         }
     }
 
-    /// Removes the holds and the customers of these orders. If a request has used one of them meanwhile, all are left to
-    /// the next pass. Returns how many holds were removed.
+    /// Removes the holds and the customers of these orders. If a request has used one of them
+    /// meanwhile, all are left to the next pass. Returns how many holds were removed.
     async fn delete_orders(
         &self,
         orders: &BTreeSet<&OrderId>,
@@ -93,8 +97,8 @@ impl Store {
             return Ok(0);
         }
         let mut transaction = self.begin().await?;
-        // NOTE: delete the customer rows before the holds. A request locks them in that order too, so the two cannot
-        // deadlock.
+        // NOTE: delete the customer rows before the holds. A request locks them in that order too,
+        // so the two cannot deadlock.
         let customers = customers::delete(orders.iter().copied());
         transaction.session.execute(customers).await?;
         let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])

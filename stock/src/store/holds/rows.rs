@@ -61,8 +61,9 @@ pub(in crate::store) fn of_customers<'a>(
 pub(in crate::store) fn hold_row(row: &Row) -> Result<HoldRow, StoreError> {
     let hold = hold(row)?;
     let is_counted = row.unsigned("is_counted")? != 0;
-    // The column `ordered` is the total of all units that were locked for this hold. Older versions of this program
-    // lock units without raising it, so report at least the units that are held now.
+    // The column `ordered` is the total of all units that were locked for this hold. Older versions
+    // of this program lock units without raising it, so report at least the units that are held
+    // now.
     let held = hold.held.locked + hold.held.reserved;
     Ok(HoldRow {
         hold,

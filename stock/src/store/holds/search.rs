@@ -1,7 +1,8 @@
 //! Finds the holds that requests need, however many closed ones their orders have.
 //!
-//! Most orders are small, and the cheapest statement reads all their holds. That statement has a limit. If it finds more,
-//! the search is repeated, and reads of the large orders only what the requests can change.
+//! Most orders are small, and the cheapest statement reads all their holds. That statement has a
+//! limit. If it finds more, the search is repeated, and reads of the large orders only what the
+//! requests can change.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use crate::store::{Store, StoreError};
 /// An order with more holds is large.
 const LARGE: usize = 200;
 
-/// The most holds that one query reads to explain the rejections of several orders. Beyond that, each order gets a query.
+/// The most holds that one query reads to explain the rejections of several orders. Beyond that,
+/// each order gets a query.
 const MAX_SHARED_HOLDS: usize = 2 * MAX_ORDER_RECORDS;
 
 /// How much the limit grows if many small orders exceed it.
@@ -63,8 +65,8 @@ const LAPSED: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed > 0");
 /// Reads all holds of the order, so only a replacement or a cancellation uses it.
 const WITH_LOSSES: Sql = of_one_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
 
-/// Reads one hold of the order, preferring a closed hold. The row names the order's customer, and a closed hold shows
-/// that not all holds have expired.
+/// Reads one hold of the order, preferring a closed hold. The row names the order's customer, and a
+/// closed hold shows that not all holds have expired.
 const SAMPLE: Sql = of_one_order!("WHERE h.order_id = ? LIMIT 1");
 
 /// The search for the holds of some requests.
@@ -144,8 +146,9 @@ impl<'a> HoldSearch<'a> {
         statements
     }
 
-    /// Checks the result of the query for small orders. Returns true if it exceeded the limit, so that the caller must
-    /// search again. Then some orders count as large from now on, or else the limit grows.
+    /// Checks the result of the query for small orders. Returns true if it exceeded the limit, so
+    /// that the caller must search again. Then some orders count as large from now on, or else the
+    /// limit grows.
     pub(in crate::store) fn narrow(&mut self, found: &[HoldRow]) -> bool {
         if found.len() <= self.most {
             return false;
@@ -154,9 +157,10 @@ impl<'a> HoldSearch<'a> {
         for row in found {
             *counts.entry(&row.hold.order_id).or_default() += 1;
         }
-        // The query has found too many holds. So move some orders to `large`, for which the next search reads only the
-        // holds that the requests can change. Move an order if it has more than `LARGE` holds, or if its requests name
-        // single variants and so do not need its other holds.
+        // The query has found too many holds. So move some orders to `large`, for which the next
+        // search reads only the holds that the requests can change. Move an order if it has more
+        // than `LARGE` holds, or if its requests name single variants and so do not need its other
+        // holds.
         let whole = self.requests.iter().filter_map(|it| it.order.as_ref());
         let whole: BTreeSet<_> = whole.map(|order| &order.order_id).collect();
         let is_large = |id: &&OrderId| !whole.contains(id) || counts.get(id) > Some(&LARGE);
@@ -214,7 +218,8 @@ impl Store {
         Ok(by_order)
     }
 
-    /// Returns all holds of an order, or `None` if there are more than `MAX_ORDER_RECORDS`. Locks nothing.
+    /// Returns all holds of an order, or `None` if there are more than `MAX_ORDER_RECORDS`. Locks
+    /// nothing.
     pub(crate) async fn all_holds(
         &self,
         order_id: &OrderId,
@@ -247,7 +252,8 @@ impl Store {
     }
 }
 
-/// Reads the holds of these orders with a limit of `most + 1`. The extra row tells the caller that there are too many.
+/// Reads the holds of these orders with a limit of `most + 1`. The extra row tells the caller that
+/// there are too many.
 fn of_orders<'a>(orders: impl Iterator<Item = &'a OrderId>, most: usize) -> Statement<'static> {
     let orders = orders.map(|order_id| [Hex(order_id.as_str())]);
     Statement::new(&OF_ORDERS, [])

@@ -1,10 +1,12 @@
 //! Statements that write holds.
 //!
-//! The totals of a hold, such as `shipped`, are valid only while `counted_at` equals `updated_at`. Older releases set
-//! `updated_at`, but neither the totals nor `counted_at`, so their writes mark the totals as unknown.
+//! The totals of a hold, such as `shipped`, are valid only while `counted_at` equals `updated_at`.
+//! Older releases set `updated_at`, but neither the totals nor `counted_at`, so their writes mark
+//! the totals as unknown.
 //!
-//! On SQLite two writes can fall into the same millisecond. So this release appends three zeros to its timestamps: it
-//! writes `12:00:00.123000` where an older release writes `12:00:00.123`, and the two texts differ.
+//! On SQLite two writes can fall into the same millisecond. So this release appends three zeros to
+//! its timestamps: it writes `12:00:00.123000` where an older release writes `12:00:00.123`, and
+//! the two texts differ.
 
 use std::collections::BTreeMap;
 
@@ -62,11 +64,11 @@ const ADD: Sql = Sql {
         FROM json_each(?)"),
 };
 
-/// Updates several holds to the same values. The parameters are: whether to keep `expires_at`, [`contents`], and the
-/// ids.
+/// Updates several holds to the same values. The parameters are: whether to keep `expires_at`,
+/// [`contents`], and the ids.
 ///
-/// Most holds of a transaction are alike, such as "one unit, paid". Such a statement takes half as long for each as a join
-/// with a `JSON_TABLE`.
+/// Most holds of a transaction are alike, such as "one unit, paid". Such a statement takes half as
+/// long for each as a join with a `JSON_TABLE`.
 const WRITE: Sql = Sql {
     mysql: "UPDATE stock_holds FORCE INDEX (PRIMARY) SET expires_at = IF(?, expires_at, UTC_TIMESTAMP(6) + INTERVAL ? SECOND),
             locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = GREATEST(ordered, ?), placed = ?,
@@ -86,8 +88,9 @@ const WRITTEN_AT_ONCE: usize = 500;
 
 /// Sets `expires_at` of several holds again, from a single reading of the database's clock.
 ///
-/// For example, a request inserts one hold of an order and updates another. Each of the two statements reads the clock,
-/// so the holds would expire at slightly different times. This statement runs last, and gives both the same time.
+/// For example, a request inserts one hold of an order and updates another. Each of the two
+/// statements reads the clock, so the holds would expire at slightly different times. This
+/// statement runs last, and gives both the same time.
 const ALIGN: Sql = Sql {
     mysql: concat!("UPDATE JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]',
             s BIGINT PATH '$[1]', expires_in BIGINT PATH '$[2]')) AS n
@@ -141,7 +144,8 @@ fn is_only_locked(row: &HoldRow) -> bool {
 
 /// The holds whose times need [`ALIGN`], from the holds of each statement.
 ///
-/// Each statement reads the clock. But the holds of one lock must have the very same time, because they expire together.
+/// Each statement reads the clock. But the holds of one lock must have the very same time, because
+/// they expire together.
 fn timed_apart<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
     let mut orders = BTreeMap::<_, Vec<_>>::new();
     for (index, rows) in statements.iter().enumerate() {

@@ -10,7 +10,8 @@ use crate::store::db::row::{Row, damaged};
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError, Transaction};
 
-/// Makes a statement that reads entries with their numbers and times, from what follows the columns.
+/// Makes a statement that reads entries with their numbers and times, from what follows the
+/// columns.
 macro_rules! numbered {
     ($mysql:literal, $sqlite:literal) => {
         Sql {
@@ -65,7 +66,8 @@ const FIRST_STOCKS: Sql = Sql {
 };
 
 impl Store {
-    /// A page of a record's log, newest first. The cursor is the version of the last entry. Empty if there is no such record.
+    /// A page of a record's log, newest first. The cursor is the version of the last entry. Empty
+    /// if there is no such record.
     pub async fn logs(
         &self,
         key: StockKey,
@@ -94,7 +96,8 @@ impl Store {
             .await
     }
 
-    /// The stock with which records were created, by their numbers. Leaves out those whose log was pruned.
+    /// The stock with which records were created, by their numbers. Leaves out those whose log was
+    /// pruned.
     pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, StoreError> {
         if ids.is_empty() {
             return Ok(HashMap::new());

@@ -1,8 +1,8 @@
 //! Lets the limits of orders follow a variant to its new product.
 //!
-//! An order keeps a limit by its product. Suppose a cart has one shirt with a limit of one, and expires. The shirt moves
-//! to product 7, and the customer buys another. Unless the first order gets its limit for product 7 too, its late payment
-//! would pass unchecked.
+//! An order keeps a limit by its product. Suppose a cart has one shirt with a limit of one, and
+//! expires. The shirt moves to product 7, and the customer buys another. Unless the first order
+//! gets its limit for product 7 too, its late payment would pass unchecked.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -17,7 +17,8 @@ use crate::store::{StoreError, Transaction, customers};
 /// How many holds share their statements.
 const AT_ONCE: usize = 500;
 
-/// The open and the expired holds of records, if their orders have a limit for the record's product.
+/// The open and the expired holds of records, if their orders have a limit for the record's
+/// product.
 const LIMITED_HOLDS: Sql = Sql {
     mysql: "SELECT DISTINCT h.order_id, h.variant_id, c.customer, c.product_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]', product BIGINT PATH '$[1]')) AS k
@@ -40,7 +41,8 @@ struct LimitedHold {
 }
 
 impl Transaction {
-    /// `rows` are locked, and still have their old products. `products` has the new product of each variant.
+    /// `rows` are locked, and still have their old products. `products` has the new product of each
+    /// variant.
     pub(super) async fn pass_on_limits(
         &mut self,
         rows: &[StockRow],
@@ -66,8 +68,8 @@ impl Transaction {
     }
 }
 
-/// The row that gives the hold's order its limit for a new product. `None` if the order already keeps the same
-/// or a smaller limit for that product. `known` has all rows of the customer.
+/// The row that gives the hold's order its limit for a new product. `None` if the order already
+/// keeps the same or a smaller limit for that product. `known` has all rows of the customer.
 fn limit_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> Option<CustomerRow> {
     let of_customer = || known.iter().filter(|row| row.customer == hold.customer);
     let of_order = || of_customer().filter(|row| row.order_id == hold.order_id);

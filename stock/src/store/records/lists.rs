@@ -1,7 +1,7 @@
 //! Pages of records.
 //!
-//! Each statement names its index. Otherwise a database may prefer the primary key, which has the order of the list,
-//! and read the whole table. A warehouse that is NULL means all warehouses.
+//! Each statement names its index. Otherwise a database may prefer the primary key, which has the
+//! order of the list, and read the whole table. A warehouse that is NULL means all warehouses.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -34,8 +34,8 @@ mod prefix;
 
 pub(crate) use self::prefix::PrefixSearch;
 
-/// How many numbers of records one statement of [`Filter::AvailableBelow`] examines. An index of the available units would
-/// have to be written by every order.
+/// How many numbers of records one statement of [`Filter::AvailableBelow`] examines. An index of
+/// the available units would have to be written by every order.
 const EXAMINED: u64 = 20_000;
 
 const AVAILABLE_BELOW: Sql = with_skus!(
@@ -123,7 +123,8 @@ impl Store {
         Ok(page.map(|found| found.item))
     }
 
-    /// A page of records with their SKUs. The cursor is the number up to which records were examined.
+    /// A page of records with their SKUs. The cursor is the number up to which records were
+    /// examined.
     pub(crate) async fn search(
         &self,
         search: &Search<'_>,
@@ -132,9 +133,9 @@ impl Store {
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
         let mut after = after.unwrap_or(0);
         let examined = match search.filter {
-            // A search for low stock normally scans `EXAMINED` records per query, because matches may be rare. If
-            // `units` exceeds every possible stock, all records match and the page fills at once, so the scan needs no
-            // limit.
+            // A search for low stock normally scans `EXAMINED` records per query, because matches
+            // may be rare. If `units` exceeds every possible stock, all records match and the page
+            // fills at once, so the scan needs no limit.
             Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
             Filter::AvailableBelow(_) => EXAMINED,
             _ => {
@@ -162,7 +163,8 @@ impl Store {
         }
     }
 
-    /// A page of the records of these variants, by number. Without a warehouse, it has those of all.
+    /// A page of the records of these variants, by number. Without a warehouse, it has those of
+    /// all.
     pub(crate) async fn list_variants(
         &self,
         variant_ids: &[Id],

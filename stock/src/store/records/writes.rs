@@ -16,7 +16,8 @@ const INSERT: Sql = Sql {
         SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 3 FROM json_each(?)",
 };
 
-/// Writes a row over the version and the fence that were read. For a single row, a good deal faster than a set of one.
+/// Writes a row over the version and the fence that were read. For a single row, a good deal faster
+/// than a set of one.
 const WRITE_ROW: Sql = Sql {
     mysql: "UPDATE product_stocks SET stock = ?, available_stock = ?, locked_stock = ?, reserved_stock = ?,
             version = ?, fence = ?, held_locked = ?, held_reserved = ?, resident_epoch = ?, resident_sequence = ?,
@@ -67,8 +68,9 @@ pub(crate) struct NewRow {
 }
 
 impl Transaction {
-    /// Writes rows if they still have the version and the fence that were read. [`StoreError::Conflict`] if one of them
-    /// has changed. Then others may be written, and the transaction must be rolled back.
+    /// Writes rows if they still have the version and the fence that were read.
+    /// [`StoreError::Conflict`] if one of them has changed. Then others may be written, and the
+    /// transaction must be rolled back.
     pub async fn write(&mut self, writes: &[RowWrite]) -> Result<(), StoreError> {
         self.execute_all(update(writes)).await
     }
@@ -97,13 +99,14 @@ pub(in crate::store) fn update(writes: &[RowWrite]) -> Option<Statement<'static>
     Some(statement.must_write(writes.len()))
 }
 
-/// A statement that notes pruned logs. Each record has its number and the last pruned version. They are sorted by key,
-/// like all writers lock them.
+/// A statement that notes pruned logs. Each record has its number and the last pruned version. They
+/// are sorted by key, like all writers lock them.
 pub(in crate::store) fn note_pruned(versions: BTreeMap<StockKey, [u64; 2]>) -> Statement<'static> {
     Statement::new(&NOTE_PRUNED, []).rows(versions.into_values())
 }
 
-/// What is written over a row: its new values, then its number and the version and the fence that were read.
+/// What is written over a row: its new values, then its number and the version and the fence that
+/// were read.
 fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
     let StockRow {
         record,
@@ -122,8 +125,8 @@ fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
         held.locked.into(),
         held.reserved.into(),
         resident_epoch.into(),
-        // Set the unused column `resident_sequence` together with the epoch, because a constraint requires both or
-        // neither.
+        // Set the unused column `resident_sequence` together with the epoch, because a constraint
+        // requires both or neither.
         resident_epoch.map(|_| 0).into(),
         record.id.into(),
         write.version.into(),

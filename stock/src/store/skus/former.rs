@@ -1,7 +1,7 @@
 //! The table `stock_former_skus`: the SKUs that variants had before they were renamed.
 //!
-//! No key spans both tables of SKUs. So a writer first puts its SKU into `stock_skus`, which makes it wait for a rename
-//! that takes this SKU out. Then it looks for the SKU here.
+//! No key spans both tables of SKUs. So a writer first puts its SKU into `stock_skus`, which makes
+//! it wait for a rename that takes this SKU out. Then it looks for the SKU here.
 
 use super::Binding;
 use crate::domain::sku::Sku;
@@ -24,8 +24,8 @@ const ANY_OF: Sql = Sql {
 };
 
 impl Store {
-    /// Gives a variant another SKU. [`StoreError::Conflict`] if `present` is outdated, or another variant has or had
-    /// that SKU.
+    /// Gives a variant another SKU. [`StoreError::Conflict`] if `present` is outdated, or another
+    /// variant has or had that SKU.
     pub(crate) async fn rename(&self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
         let mut transaction = self.begin().await?;
         let Err(error) = transaction.rename(present, to).await else {
@@ -47,15 +47,16 @@ impl Transaction {
         self.execute_all([
             rename.bind(variant_id).must_write(1),
             Statement::new(&INSERT, [from.into(), variant_id.into()]),
-            // Remove the new SKU from the list of SKUs that the variant had earlier. It is in that list if a rename is
-            // undone, as in A to B to A.
+            // Remove the new SKU from the list of SKUs that the variant had earlier. It is in that
+            // list if a rename is undone, as in A to B to A.
             Statement::new(&DELETE, [to.as_str().into(), variant_id.into()]),
         ])
         .await?;
         self.reject_former_skus(&[to]).await
     }
 
-    /// [`StoreError::Conflict`] if one of these SKUs, which this transaction has just written, is a former one.
+    /// [`StoreError::Conflict`] if one of these SKUs, which this transaction has just written, is a
+    /// former one.
     pub(in crate::store) async fn reject_former_skus(
         &mut self,
         skus: &[&Sku],

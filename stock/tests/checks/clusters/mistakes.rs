@@ -87,7 +87,8 @@ async fn make_replica_writable(pair: &Pair, instances: &mut [Instance]) {
     }
 }
 
-/// The primary comes back read-only, as its settings say. No instance sells until it is made writable.
+/// The primary comes back read-only, as its settings say. No instance sells until it is made
+/// writable.
 async fn bring_primary_back(pair: &Pair, instances: &mut [Instance], order: &str) {
     pair.restart_primary().await;
     for instance in &mut *instances {
@@ -101,7 +102,8 @@ async fn bring_primary_back(pair: &Pair, instances: &mut [Instance], order: &str
     assert!(pair.primary().has_order(order).await);
 }
 
-/// The replica is left writable. One more instance starts beside both hosts. Then the primary restarts.
+/// The replica is left writable. One more instance starts beside both hosts. Then the primary
+/// restarts.
 async fn a_forgotten_replica_is_not_used(pair: &Pair, instances: &mut [Instance]) {
     make_replica_writable(pair, instances).await;
     let mut undecided = Instance::start(pair, true).await;
@@ -126,7 +128,8 @@ async fn a_forgotten_replica_is_not_used(pair: &Pair, instances: &mut [Instance]
     pair.replica().until_order("undecided").await;
 }
 
-/// The replica is detached for a trial. The primary fails right after an order, which only one instance has seen.
+/// The replica is detached for a trial. The primary fails right after an order, which only one
+/// instance has seen.
 async fn a_detached_replica_is_not_used(pair: &Pair, instances: &mut [Instance]) {
     pair.stop_replication().await;
     make_replica_writable(pair, instances).await;
@@ -147,8 +150,8 @@ async fn a_detached_replica_is_not_used(pair: &Pair, instances: &mut [Instance])
     assert!(!pair.replica().has_order("later").await);
 }
 
-/// The running primary is made read-only. Instances move when the writable replica has caught up, although most of
-/// their changes are pruned by then.
+/// The running primary is made read-only. Instances move when the writable replica has caught up,
+/// although most of their changes are pruned by then.
 async fn the_primary_hands_over(pair: &Pair, instances: &mut [Instance]) {
     let prune = "USE stock; UPDATE product_stocks SET pruned_version = version - 1;
         DELETE FROM product_stock_logs WHERE version <= (SELECT pruned_version FROM product_stocks)";
@@ -166,7 +169,8 @@ async fn the_primary_hands_over(pair: &Pair, instances: &mut [Instance]) {
     assert!(pair.replica().has_order("moved").await && pair.replica().has_order("later").await);
 }
 
-/// The replica is promoted, and then the primary is stopped. Without the grant, the operator has to move the instance.
+/// The replica is promoted, and then the primary is stopped. Without the grant, the operator has to
+/// move the instance.
 async fn an_early_promotion_is_followed(pair: &Pair, instances: &mut [Instance]) {
     pair.stop_replication().await;
     make_replica_writable(pair, instances).await;

@@ -72,7 +72,8 @@ impl Sale {
         }
     }
 
-    /// Ends the sale. The levels, the log, the holds and the feed must have the confirmed orders, and nothing else.
+    /// Ends the sale. The levels, the log, the holds and the feed must have the confirmed orders,
+    /// and nothing else.
     pub(super) async fn assert_agreement(self, writer: &SqlServer) {
         let tallies = join_all(self.buyers.map(Buyers::end)).await;
         let mut sold = Sold::new();

@@ -67,7 +67,8 @@ impl Shop {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// Starts a copy that pauses after the line with these words. It goes on when its output is awaited.
+    /// Starts a copy that pauses after the line with these words. It goes on when its output is
+    /// awaited.
     pub(super) async fn copy_until(&self, target: &SqlDatabase, words: &str) -> Child {
         let mut command = self.copy_command(target);
         command.env("STOCK_BUGS", "copy-paused");

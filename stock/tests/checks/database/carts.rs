@@ -1,4 +1,5 @@
-//! `replace` and `/cancel`: simultaneous requests, retries, bad input, and the errors that a shop acts on.
+//! `replace` and `/cancel`: simultaneous requests, retries, bad input, and the errors that a shop
+//! acts on.
 
 use std::time::{Duration, SystemTime};
 

@@ -14,7 +14,8 @@ use crate::support::backends::Backend;
 use crate::support::program::{Service, run};
 use crate::support::service::Client;
 
-/// A statement whose condition ends with a variant, and what the check says about it. See [`shop`] for the records.
+/// A statement whose condition ends with a variant, and what the check says about it. See [`shop`]
+/// for the records.
 const DAMAGE: [(&str, &str); 11] = [
     (
         "UPDATE product_stocks SET stock = 15, available_stock = 10 WHERE",
@@ -66,7 +67,8 @@ fn sku(variant: u64) -> String {
     format!("KÄSE-{variant}")
 }
 
-/// Creates the variants from 1 on. Each has version 3 and ten units: two of the order `paid`, and three of the order `open`.
+/// Creates the variants from 1 on. Each has version 3 and ten units: two of the order `paid`, and
+/// three of the order `open`.
 async fn shop(backend: &Backend, variants: u64) {
     let inventory = Inventory::builder(&backend.url).open().await.unwrap();
     let name = |variant| RecordName::sku(sku(variant));

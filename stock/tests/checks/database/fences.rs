@@ -32,8 +32,8 @@ fn assert_growing(tokens: &[Option<i64>]) {
     assert!(tokens.is_sorted(), "they do not grow: {tokens:?}");
 }
 
-/// A holder gets its lease, and is then delayed before it reaches the row. The nodes lose the lease, and another client
-/// gets a new one and writes. Only then the first holder reaches the row.
+/// A holder gets its lease, and is then delayed before it reaches the row. The nodes lose the
+/// lease, and another client gets a new one and writes. Only then the first holder reaches the row.
 #[apply(on_every_database)]
 async fn a_delayed_lease_holder_writes_nothing_under_its_stale_lease(backend: &Backend) {
     let nodes = sim_nodes();

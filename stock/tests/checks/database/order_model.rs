@@ -1,4 +1,5 @@
-//! Two instances get random requests for orders. Responses, totals, levels and log agree with a plain model.
+//! Two instances get random requests for orders. Responses, totals, levels and log agree with a
+//! plain model.
 //!
 //! `ORDER_SEED` sets another seed.
 
@@ -87,7 +88,8 @@ struct Run<'a> {
     seen: BTreeSet<String>,
 }
 
-/// What the model has made of a request: the model after it and the `expired` of the response, or an error code.
+/// What the model has made of a request: the model after it and the `expired` of the response, or
+/// an error code.
 type Expected = Result<(Model, Vec<(Key, u64)>), &'static str>;
 
 #[derive(PartialEq)]

@@ -1,4 +1,5 @@
-//! What keeps the holds of an order together: their expiry, their pruning, their totals and their customer.
+//! What keeps the holds of an order together: their expiry, their pruning, their totals and their
+//! customer.
 
 use std::time::{Duration, SystemTime};
 

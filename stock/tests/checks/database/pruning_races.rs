@@ -1,4 +1,5 @@
-//! A customer's limit holds if an order is locked again while it is pruned. SQLite has one writer, and so no such race.
+//! A customer's limit holds if an order is locked again while it is pruned. SQLite has one writer,
+//! and so no such race.
 
 use std::cell::Cell;
 use std::time::{Duration, SystemTime};
@@ -88,7 +89,8 @@ mod a_lock_that_waits_for_pruning_begins_a_new_order {
     );
 }
 
-/// The open transaction stands for a frozen instance, which has placed another order of the customer.
+/// The open transaction stands for a frozen instance, which has placed another order of the
+/// customer.
 async fn a_check_does_not_wait_for_an_uncommitted_order(backend: &Backend) {
     let (_, key) = cancelled_order(backend).await;
     let mut frozen = MySqlConnection::connect(&backend.url).await.unwrap();
@@ -182,7 +184,8 @@ async fn close_gate(backend: &Backend, event: &str) -> MySqlConnection {
     gate
 }
 
-/// Opens the gate when the other side of the race has reached this statement, or has ended without waiting.
+/// Opens the gate when the other side of the race has reached this statement, or has ended without
+/// waiting.
 async fn open_gate(
     backend: &Backend,
     gate: MySqlConnection,

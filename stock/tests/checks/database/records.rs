@@ -10,7 +10,8 @@ use super::on_every_database;
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, lock};
 
-/// A request with the maximum number of records is carried out once and completely, in any order of records.
+/// A request with the maximum number of records is carried out once and completely, in any order of
+/// records.
 async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn StockRepository) {
     let first = rand::random_range(0..MAX_INTEGER / 2);
     let many = format!(

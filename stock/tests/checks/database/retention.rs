@@ -12,7 +12,8 @@ use super::on_every_database;
 use crate::support::backends::Backend;
 use crate::support::records::{self, explained, fresh_order, lock, make, quantity};
 
-/// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold again.
+/// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold
+/// again.
 #[apply(on_every_database)]
 async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
     let repository = backend.row_lock();
@@ -109,7 +110,8 @@ async fn pruning_the_log_forgets_request_ids_and_keeps_the_audit_consistent(back
         .items
         .remove(0);
 
-    // With pages of one entry, a request could be pruned in part. The rest would look like another request.
+    // With pages of one entry, a request could be pruned in part. The rest would look like another
+    // request.
     let mut last = 0;
     loop {
         match backend
@@ -134,8 +136,8 @@ async fn pruning_the_log_forgets_request_ids_and_keeps_the_audit_consistent(back
     records::explained(backend.store.as_ref(), keys[0]).await;
 }
 
-/// Entries of different requests are mixed in the log. While it is pruned page by page, each request must be remembered
-/// or forgotten completely.
+/// Entries of different requests are mixed in the log. While it is pruned page by page, each
+/// request must be remembered or forgotten completely.
 #[apply(on_every_database)]
 async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) {
     let mut keys = Vec::new();

@@ -8,7 +8,8 @@ use super::on_every_database;
 use crate::support::backends::{Backend, migrated};
 use crate::support::records::{self, lock};
 
-/// During an update the first new instance migrates the database, and old instances still work and start.
+/// During an update the first new instance migrates the database, and old instances still work and
+/// start.
 #[apply(on_every_database)]
 async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
     let migration = |number: u32, name: &str| {

@@ -1,4 +1,5 @@
-//! The change feed while transactions commit in another order than their log numbers, or are rolled back.
+//! The change feed while transactions commit in another order than their log numbers, or are rolled
+//! back.
 
 use macro_rules_attribute::apply;
 use sqlx::mysql::MySqlConnection;
@@ -38,7 +39,8 @@ async fn the_feed_delivers_a_late_commit_that_is_larger_than_one_page(mut shop: 
 async fn the_feed_delivers_a_change_however_long_its_transaction_takes(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
-    // The service must have seen a newer entry. A change of its newest one means that the database has gone back in time.
+    // The service must have seen a newer entry. A change of its newest one means that the database
+    // has gone back in time.
     shop.add(2).await;
     shop.newest().await;
     let an_hour_later =
@@ -124,8 +126,9 @@ async fn a_feed_cursor_from_an_older_release_gets_the_changes_in_its_gaps(mut sh
     assert_eq!(shop.path, "/v1/changes?after=7");
 }
 
-/// Other sessions can see a commit a moment before it is on the disk. A consumer must not know more than the database after a
-/// crash. That also holds for the commit with which another instance has stored the head.
+/// Other sessions can see a commit a moment before it is on the disk. A consumer must not know more
+/// than the database after a crash. That also holds for the commit with which another instance has
+/// stored the head.
 #[apply(on_every_server)]
 async fn the_feed_commits_before_delivering_so_that_the_changes_are_durable(mut shop: Followed) {
     shop.add(1).await;

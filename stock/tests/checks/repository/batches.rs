@@ -14,7 +14,8 @@ use crate::support::records::{explained, fresh_key, fresh_order, make, quantity}
 
 use Operation::{Add, Lock, Reserve, Unlock};
 
-/// A batch is carried out completely, in the given order, or not at all. It may change a record several times.
+/// A batch is carried out completely, in the given order, or not at all. It may change a record
+/// several times.
 #[apply(on_every_repository)]
 async fn a_batch_of_changes_is_applied_in_order_or_not_at_all(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());

@@ -15,8 +15,8 @@ use crate::support::records::{explained, fresh_order, make, quantity, seconds};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
 
-/// An operation with units and an order, and the expected result: the order's locked and reserved units, or an error
-/// code.
+/// An operation with units and an order, and the expected result: the order's locked and reserved
+/// units, or an error code.
 type Step<'a> = (
     Operation,
     u64,
@@ -109,8 +109,8 @@ async fn an_order_moves_only_its_own_units_and_other_requests_cannot_take_them(s
     );
 }
 
-/// An expired hold stays until it is unlocked. A payment that comes earlier counts, and a later one is refused.
-/// Unlocking it again, or after it has changed, does nothing.
+/// An expired hold stays until it is unlocked. A payment that comes earlier counts, and a later one
+/// is refused. Unlocking it again, or after it has changed, does nothing.
 #[apply(on_every_repository)]
 async fn an_overdue_hold_can_be_paid_or_extended_until_the_expiry_unlocks_it(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
@@ -184,8 +184,8 @@ async fn an_overdue_hold_can_be_paid_or_extended_until_the_expiry_unlocks_it(sub
     explained(store, key).await;
 }
 
-/// An order has paid for some of its locked units, and the rest has expired. The order keeps the paid units. For the
-/// others it gets the error that they have expired, until it locks again.
+/// An order has paid for some of its locked units, and the rest has expired. The order keeps the
+/// paid units. For the others it gets the error that they have expired, until it locks again.
 #[apply(on_every_repository)]
 async fn a_partly_paid_hold_loses_only_its_unpaid_units_when_it_expires(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());

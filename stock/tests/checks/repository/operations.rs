@@ -135,8 +135,8 @@ async fn a_rejected_operation_returns_its_error_code_and_changes_nothing(subject
     assert_eq!(explained(store, key).await.log.entries, 2);
 }
 
-/// Sixteen tasks buy all units of a record, through all repositories at once. No unit is sold twice or lost, and every
-/// change is logged once.
+/// Sixteen tasks buy all units of a record, through all repositories at once. No unit is sold twice
+/// or lost, and every change is logged once.
 #[apply(on_concurrent_repositories)]
 pub(crate) async fn concurrent_buyers_buy_each_unit_of_a_record_exactly_once(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());

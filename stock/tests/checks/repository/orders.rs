@@ -71,7 +71,8 @@ fn keys_of(answer: &Answer) -> Vec<StockKey> {
     answer.records.iter().map(|record| record.key).collect()
 }
 
-/// Each verb moves all units of the order in the state that it takes from, and none of another order.
+/// Each verb moves all units of the order in the state that it takes from, and none of another
+/// order.
 #[apply(on_every_repository)]
 async fn paying_shipping_unlocking_or_refunding_an_order_moves_all_its_units(subject: &Subject) {
     let [a, b] = two_records(subject, 10).await;
@@ -148,7 +149,8 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     }
 }
 
-/// An extension sets the time of locked units, also to a shorter one and for a sold-out article. No unit moves.
+/// An extension sets the time of locked units, also to a shorter one and for a sold-out article. No
+/// unit moves.
 #[apply(on_every_repository)]
 async fn extending_an_order_changes_its_expiry_and_moves_no_units(subject: &Subject) {
     let [sold_out, paid] = two_records(subject, 2).await;

@@ -11,8 +11,8 @@ use crate::support::records::{explained, fresh_key, fresh_order, make, quantity,
 
 use Operation::{Add, Lock, Unlock};
 
-/// A repeated request changes nothing and gets its first answer, even if the levels would not allow it any more.
-/// Another request with the same id is a conflict.
+/// A repeated request changes nothing and gets its first answer, even if the levels would not allow
+/// it any more. Another request with the same id is a conflict.
 #[apply(on_every_repository)]
 async fn a_retry_gets_the_first_response_and_another_request_with_its_id_conflicts(
     subject: &Subject,
@@ -88,7 +88,8 @@ async fn a_rejected_request_can_succeed_when_retried_with_the_same_id(subject: &
     assert!(repository.apply(request).await.expect("answered").replayed);
 }
 
-/// A request that several repositories get at the same time is carried out once, and all callers get the same answer.
+/// A request that several repositories get at the same time is carried out once, and all callers
+/// get the same answer.
 #[apply(on_concurrent_repositories)]
 async fn concurrent_duplicates_of_a_request_are_applied_once(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
@@ -122,7 +123,8 @@ async fn concurrent_duplicates_of_a_request_are_applied_once(subject: &Subject) 
     }
 }
 
-/// The log has the requests, their orders and their sequence. Ids made by the service work like those of clients.
+/// The log has the requests, their orders and their sequence. Ids made by the service work like
+/// those of clients.
 #[apply(on_every_repository)]
 async fn the_stock_log_lists_each_change_with_its_request_id_and_order(subject: &Subject) {
     let repository = subject.repository();

@@ -11,7 +11,8 @@ use crate::support::records::{
     explained, fresh_order, levels_of, lock, make, make_in_warehouses, quantity,
 };
 
-/// Five units, of which four are paid, and only three are on the shelf. The refusal of the count names the way out.
+/// Five units, of which four are paid, and only three are on the shelf. The refusal of the count
+/// names the way out.
 #[apply(on_every_repository)]
 async fn a_write_off_removes_available_units_but_never_those_held_by_orders(subject: &Subject) {
     let repository = subject.repository();

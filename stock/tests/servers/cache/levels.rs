@@ -1,4 +1,5 @@
-//! Reads by SKU, and their warm-up: which queries they need, and which changes of other instances they show.
+//! Reads by SKU, and their warm-up: which queries they need, and which changes of other instances
+//! they show.
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -110,7 +111,8 @@ async fn reads_by_sku_need_no_query_after_the_first_read_or_a_cache_warm_up() {
     }
     assert_eq!(site.queries().await, 2);
 
-    // An instance drops its SKUs when it learns that the cache was cleared, so it must read them after that.
+    // An instance drops its SKUs when it learns that the cache was cleared, so it must read them
+    // after that.
     site.run(&["cache", "clear"], &[]).await;
     let (warm, client) = site.serve(&[("STOCK_CACHE_WARM", &skus.join(", "))]).await;
     eventually(async || warm.log().contains("the cache is warm")).await;

@@ -82,7 +82,8 @@ async fn old_and_new_versions_together_sell_each_unit_and_apply_each_request_onc
     Ok(())
 }
 
-/// Two present instances, with the shortest and the longest leases, forward to each other and sell beside the release.
+/// Two present instances, with the shortest and the longest leases, forward to each other and sell
+/// beside the release.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn neither_the_old_nor_the_new_version_starves_on_a_hot_record() -> anyhow::Result<()> {
@@ -175,7 +176,8 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
     Ok(())
 }
 
-/// One request of each kind that the release does not know. Only the order `unpaid` keeps locked units.
+/// One request of each kind that the release does not know. Only the order `unpaid` keeps locked
+/// units.
 fn requests_that_the_release_lacks() -> Vec<Value> {
     let verb = |order: &str, verb: &str| {
         let body = json!({"request_id": format!("{order}-{verb}"), "reason": "für 📦"});

@@ -1,4 +1,5 @@
-//! Orders that a release has placed or changed can be read and finished, and none of their totals is wrong.
+//! Orders that a release has placed or changed can be read and finished, and none of their totals
+//! is wrong.
 
 use releases::Release;
 use releases::script::{get, post};

@@ -11,7 +11,8 @@ use crate::support::shop::{BEGUN, Pair, SENT, Shop, figure, keep_hot, until_forw
 async fn a_forwarded_request_with_a_lost_reply_is_applied_once_and_not_marked_replayed() {
     let pair = Pair::open().await;
     let sender = &pair.sender.client;
-    // The sender commits a request itself if a busy machine makes the writer late. Then the test tries another.
+    // The sender commits a request itself if a busy machine makes the writer late. Then the test
+    // tries another.
     let written_by_sender = r#"stock_batch_requests_count{repository="redlock"}"#;
     let deliver = async |number: u64| {
         pair.link.set(Mode::Forward);

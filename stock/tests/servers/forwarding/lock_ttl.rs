@@ -7,7 +7,8 @@ use testkit::eventually;
 
 use crate::support::shop::{Pair, Shop, keep_hot, until_forwarded};
 
-/// Returns the milliseconds that a lease has left on the first lock node, as soon as that node has the lease.
+/// Returns the milliseconds that a lease has left on the first lock node, as soon as that node has
+/// the lease.
 async fn millis_left(shop: &Shop, name: &str) -> i64 {
     let client = redis::Client::open(shop.nodes[0].url()).unwrap();
     let node = client.get_multiplexed_async_connection().await.unwrap();

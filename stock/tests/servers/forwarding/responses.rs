@@ -9,8 +9,9 @@ use crate::support::shop::{Instance, RECEIVED, SENT, Shop, figure, keep_hot};
 /// How many transactions of an instance have changed stock.
 const WRITTEN: &str = r#"stock_batch_requests_count{repository="redlock"}"#;
 
-/// Requests for every route that changes stock, each with the status that it gets. `hot` is in all of them, and has 20
-/// units in warehouse 0 and 5 in warehouse 1. The next variant has 5. The order `lost` has lost 3 units.
+/// Requests for every route that changes stock, each with the status that it gets. `hot` is in all
+/// of them, and has 20 units in warehouse 0 and 5 in warehouse 1. The next variant has 5. The order
+/// `lost` has lost 3 units.
 fn script(hot: u64) -> Vec<(String, Value, u16)> {
     let cold = hot + 1;
     let record = |operation: &str| format!("/v1/stocks/{hot}/0/{operation}");
@@ -117,7 +118,8 @@ async fn create(client: &Client, hot: u64) {
     eventually(has_expired).await;
 }
 
-/// Sends each request, its retry, and another request under its id. Returns the responses, and the log of `hot`.
+/// Sends each request, its retry, and another request under its id. Returns the responses, and the
+/// log of `hot`.
 async fn play(client: &Client, hot: u64) -> Vec<Value> {
     let mut seen = Vec::new();
     for (number, (path, mut body, status)) in script(hot).into_iter().enumerate() {
@@ -186,7 +188,8 @@ async fn a_forwarded_request_gets_the_same_response_as_a_direct_one() {
     let alone = lone_shop.instance(&[]).await;
     let instances = [shop.instance(&[]).await, shop.instance(&[]).await];
     shop.registered(2).await;
-    // On a busy machine the writer can change. Then some requests were not forwarded, and another round is needed.
+    // On a busy machine the writer can change. Then some requests were not forwarded, and another
+    // round is needed.
     for hot in (1..=10).map(|round| 10 * round) {
         create(&alone.client, hot).await;
         create(&instances[0].client, hot).await;

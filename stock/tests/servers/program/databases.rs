@@ -1,4 +1,5 @@
-//! The program on servers that are unusual: read-only, of another kind, or with other character sets.
+//! The program on servers that are unusual: read-only, of another kind, or with other character
+//! sets.
 
 use std::process::Stdio;
 
@@ -78,7 +79,8 @@ async fn an_instance_starts_on_a_read_only_database_and_writes_once_it_is_writab
     }
 }
 
-/// An administrator may write to a read-only server, and would make the replica differ from its primary.
+/// An administrator may write to a read-only server, and would make the replica differ from its
+/// primary.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_never_writes_to_a_read_only_host_of_a_list_even_as_root() {
     let backend = Backend::own_server().await;
@@ -106,7 +108,8 @@ async fn tidb_is_reported_as_unsupported_and_not_as_an_old_mysql() {
     assert!(said.contains("TiDB-v8.5.3 is not supported"), "{said}");
 }
 
-/// A proxy that hides the mode of a cluster's only shard, like a sharded database behind one address.
+/// A proxy that hides the mode of a cluster's only shard, like a sharded database behind one
+/// address.
 async fn without_cluster_mode(shard: &RedisServer) -> Proxy {
     let hide = |_, bytes: &mut Vec<u8>| {
         let mode = b"mode\r\n$7\r\ncluster";

@@ -10,7 +10,8 @@ use crate::support::http::http_client;
 use crate::support::program::{Service, run};
 use crate::support::secrets::{PART, assert_hidden, encoded, password};
 
-/// Checks all kinds of answers and all log lines, also after the database and the lock nodes were stopped.
+/// Checks all kinds of answers and all log lines, also after the database and the lock nodes were
+/// stopped.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_response_and_no_log_line_of_the_service_shows_a_secret() {
     let (password, token) = (password(), password().trim().to_owned());

@@ -1,11 +1,13 @@
-//! Warnings at the start, about a database that can lose commits or is not supported, and about the restart guard.
+//! Warnings at the start, about a database that can lose commits or is not supported, and about the
+//! restart guard.
 
 use testkit::{SqlServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::program::Service;
 
-/// The service warns loudly of a database that answers commits before they are on disk, and not of a durable one.
+/// The service warns loudly of a database that answers commits before they are on disk, and not of
+/// a durable one.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_service_warns_at_startup_if_database_commits_are_not_durable() {
     for (setting, is_forgetful) in [(1, false), (2, true)] {

@@ -53,8 +53,8 @@ async fn concurrent_requests_are_combined_into_few_transactions() {
     );
 }
 
-/// Instances of both kinds start and end while others change the same records. The records have few units, so a mistake
-/// would oversell them.
+/// Instances of both kinds start and end while others change the same records. The records have few
+/// units, so a mistake would oversell them.
 pub(crate) async fn instances_of_both_kinds_come_and_go(backend: &Backend) {
     let nodes = sim_nodes();
     let keys = [
@@ -197,8 +197,9 @@ async fn restarting_redlock_and_row_lock_instances_never_oversell_on_mariadb() {
     instances_of_both_kinds_come_and_go(&Backend::mariadb().await).await;
 }
 
-/// Buyers of a sold-out article lock its row one after another, and change nothing. So the row looks like that of a
-/// stopped writer: it is never free, and its version stays the same. Their queue is longer than the first wait of 300 ms.
+/// Buyers of a sold-out article lock its row one after another, and change nothing. So the row
+/// looks like that of a stopped writer: it is never free, and its version stays the same. Their
+/// queue is longer than the first wait of 300 ms.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_is_not_starved_by_transactions_that_lock_its_row_and_roll_back() {
     own_process!();

@@ -18,7 +18,8 @@ const CLIENTS: usize = 8;
 /// How long the connections are cut.
 const LASTS: Duration = Duration::from_secs(4);
 
-/// Locks units for a while. Returns the number of locked units, and the requests with an unknown outcome.
+/// Locks units for a while. Returns the number of locked units, and the requests with an unknown
+/// outcome.
 async fn lock_for_a_while(
     repository: Arc<dyn StockRepository>,
     key: StockKey,

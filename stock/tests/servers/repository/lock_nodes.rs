@@ -36,8 +36,8 @@ async fn changes_continue_without_a_quorum_and_take_leases_again_when_it_returns
     records::explained(&backend.store, key).await;
 }
 
-/// A backup delays the log entry for longer than the lease. The nodes are down, so the lease is neither renewed
-/// nor replaced.
+/// A backup delays the log entry for longer than the lease. The nodes are down, so the lease is
+/// neither renewed nor replaced.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_whose_lease_expired_before_commit_is_logged_without_a_fencing_token() {
     own_process!();

@@ -69,7 +69,8 @@ impl Apart {
     }
 }
 
-/// The answer to COMMIT is lost, and another writer has one of the rows locked. Any other row shows the outcome.
+/// The answer to COMMIT is lost, and another writer has one of the rows locked. Any other row shows
+/// the outcome.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_outcome_of_a_lost_commit_reply_is_found_despite_a_locked_row() {
     own_process!();
@@ -101,8 +102,9 @@ async fn the_outcome_of_a_lost_commit_reply_is_found_despite_a_locked_row() {
     }
 }
 
-/// A transaction is rolled back at COMMIT. Before its instance looks for the outcome, another instance carries out one
-/// of its requests, and writes the same log entries. With a single thread, both requests share the transaction.
+/// A transaction is rolled back at COMMIT. Before its instance looks for the outcome, another
+/// instance carries out one of its requests, and writes the same log entries. With a single thread,
+/// both requests share the transaction.
 #[tokio::test]
 async fn a_retry_on_another_instance_does_not_make_a_lost_batch_look_committed() {
     own_process!();
@@ -144,8 +146,8 @@ async fn a_retry_on_another_instance_does_not_make_a_lost_batch_look_committed()
     }
 }
 
-/// InnoDB shows a commit to other sessions a moment before it is on disk. So the answer to a repeated request waits for
-/// another commit, which reaches the disk later.
+/// InnoDB shows a commit to other sessions a moment before it is on disk. So the answer to a
+/// repeated request waits for another commit, which reaches the disk later.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_commits_before_responding_so_that_the_original_is_durable() {
     let backend = Backend::own_server().await;

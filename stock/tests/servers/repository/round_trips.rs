@@ -16,7 +16,8 @@ use crate::support::records::{fresh_order, lock_lines, make_many, quantity};
 /// The commands of MySQL's protocol that send a text, and that execute a prepared statement.
 const STATEMENTS: [u8; 2] = [0x03, 0x17];
 
-/// Starts a proxy that counts the packets with statements. Also returns the URL of the database behind it.
+/// Starts a proxy that counts the packets with statements. Also returns the URL of the database
+/// behind it.
 async fn counting_proxy(backend: &Backend, count: Arc<AtomicU32>) -> (Proxy, String) {
     let mut received = Vec::new();
     let hook = move |direction, bytes: &mut Vec<u8>| {
@@ -111,7 +112,8 @@ impl Counted {
         }
     }
 
-    /// Sends 20 requests at once, and then 200 others. Fails if the second crowd needs many more statements.
+    /// Sends 20 requests at once, and then 200 others. Fails if the second crowd needs many more
+    /// statements.
     async fn assert_shared<T>(
         &self,
         name: &str,
@@ -125,7 +127,8 @@ impl Counted {
                 .unwrap();
             counts.push(self.statements.load(Ordering::SeqCst));
         }
-        // A query for each request would add 180. The rest allows for background jobs, and for a few more transactions.
+        // A query for each request would add 180. The rest allows for background jobs, and for a
+        // few more transactions.
         assert!(counts[1] < counts[0] + 40, "{name}: {counts:?}");
     }
 }

@@ -21,7 +21,8 @@ pub(crate) const COMMITS: &str = "stock_commit_seconds_count{repository=\"redloc
 /// The metric for rows that another writer kept locked.
 pub(crate) const ALONE: &str = "stock_alone_total{repository=\"redlock\"}";
 
-/// Changes records again and again, each with its own client. Records the time of the slowest change.
+/// Changes records again and again, each with its own client. Records the time of the slowest
+/// change.
 pub(crate) struct Rush {
     slowest: Arc<AtomicU64>,
     over: Arc<AtomicBool>,

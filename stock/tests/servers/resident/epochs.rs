@@ -59,8 +59,8 @@ async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
     );
 }
 
-/// Two instances get the first orders of a record at the same time. A second load would begin while the first epoch
-/// still takes orders, and their units would be sold again.
+/// Two instances get the first orders of a record at the same time. A second load would begin while
+/// the first epoch still takes orders, and their units would be sold again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_record_just_loaded_into_redis_by_another_instance_is_not_loaded_again() {
     let (backend, redis, nodes) = (
@@ -100,8 +100,8 @@ async fn a_record_just_loaded_into_redis_by_another_instance_is_not_loaded_again
     after.unwrap();
 }
 
-/// The sync task has read an order, and hangs. Redis loses the order, and sells its units to another buyer. The lost
-/// order must not be written.
+/// The sync task has read an order, and hangs. Redis loses the order, and sells its units to
+/// another buyer. The lost order must not be written.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_redis_lost_is_not_written_after_its_record_is_reloaded() {
     own_process!();
@@ -206,7 +206,8 @@ async fn a_new_resident_record_does_not_wait_for_the_queued_orders_of_others() {
     resident.settle(PATIENCE).await.unwrap();
 }
 
-/// An instance that has never sold a record, and writes no orders, must wait for those of another instance.
+/// An instance that has never sold a record, and writes no orders, must wait for those of another
+/// instance.
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_write_back_logs_and_holds_show_other_instances_resident_orders() {
     let (backend, redis, nodes) = (

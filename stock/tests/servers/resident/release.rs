@@ -13,7 +13,8 @@ use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::records::{self, lock};
 use crate::support::resident::{hash, open};
 
-/// Other repositories refuse a resident record, and say how to release it. After that, all of them can change it.
+/// Other repositories refuse a resident record, and say how to release it. After that, all of them
+/// can change it.
 #[tokio::test(flavor = "multi_thread")]
 async fn other_repositories_reject_changes_to_a_resident_record_until_its_release() {
     for backend in [Backend::sqlite().await, Backend::mariadb().await] {
@@ -52,7 +53,8 @@ async fn other_repositories_reject_changes_to_a_resident_record_until_its_releas
     }
 }
 
-/// The record is released again and again while two instances sell it. No order is lost or carried out twice.
+/// The record is released again and again while two instances sell it. No order is lost or carried
+/// out twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order() {
     let (backend, redis) = (
@@ -142,7 +144,8 @@ async fn stock_takes_and_mixed_batches_during_a_sale_lose_no_resident_order() {
     assert!(both[0].refused().await.unwrap().is_empty());
 }
 
-/// A stock-take waits so long for its lease that its mark expires, and a buyer makes the record resident again.
+/// A stock-take waits so long for its lease that its mark expires, and a buyer makes the record
+/// resident again.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());

@@ -12,8 +12,8 @@ use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
 
-/// Written orders stay. The others are lost, and their units are sold again. Redis sells only units that the database
-/// has.
+/// Written orders stay. The others are lost, and their units are sold again. Redis sells only units
+/// that the database has.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_redis_restart_without_data_loses_only_the_unwritten_resident_orders() {
     own_process!();
@@ -90,8 +90,9 @@ async fn a_redis_restart_with_its_data_loses_no_resident_order() {
     assert_eq!((record.version, record.levels), (3, after.levels));
 }
 
-/// The server comes back with old files. It lacks some written orders, and has others that were written meanwhile.
-/// Sales continue with the levels of the database, and each request is carried out once.
+/// The server comes back with old files. It lacks some written orders, and has others that were
+/// written meanwhile. Sales continue with the levels of the database, and each request is carried
+/// out once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     own_process!();

@@ -11,8 +11,8 @@ use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 use crate::support::resident::{ORDERS, hash, open, sync_kept_out};
 
-/// The sync task dies after the database got an order, and before Redis knows it. The next task must not write it
-/// again.
+/// The sync task dies after the database got an order, and before Redis knows it. The next task
+/// must not write it again.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
     own_process!();
@@ -59,8 +59,8 @@ async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
     }
 }
 
-/// A repeated request gets its first answer from every instance, and another request with its id is a conflict. If
-/// Redis has forgotten the id, the database recognises it.
+/// A repeated request gets its first answer from every instance, and another request with its id is
+/// a conflict. If Redis has forgotten the id, the database recognises it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retried_resident_order_is_applied_once_even_if_redis_forgot_its_id() {
     let (backend, redis) = (
@@ -112,8 +112,8 @@ async fn a_retried_resident_order_is_applied_once_even_if_redis_forgot_its_id() 
     );
 }
 
-/// An instance dies after it has changed the database, and before Redis knows it. Another instance can still sell these
-/// units.
+/// An instance dies after it has changed the database, and before Redis knows it. Another instance
+/// can still sell these units.
 #[tokio::test(flavor = "multi_thread")]
 async fn units_freed_in_the_database_are_sold_even_if_redis_missed_the_change() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());

@@ -111,7 +111,8 @@ async fn a_primary_that_rejects_an_instance_does_not_count_as_stopped() {
         // The session may have ended by itself.
         let _ = primary.query("", &format!("KILL {session}")).await;
     }
-    // The pauses between the rejected checks are 1, 2, 4 and 8 s. So the fourth one is past the grace.
+    // The pauses between the rejected checks are 1, 2, 4 and 8 s. So the fourth one is past the
+    // grace.
     let failed_checks = || service.log().matches("host cannot be used").count();
     eventually(async || failed_checks() >= 5).await;
     let record = json!({"product_id": 1, "stock": 1});

@@ -10,8 +10,8 @@ use testkit::eventually;
 use crate::support::backends::Backend;
 use crate::support::records;
 
-/// A backup locks all tables for longer than the timeout. The client gets the answer that nothing has changed, and this
-/// must stay true.
+/// A backup locks all tables for longer than the timeout. The client gets the answer that nothing
+/// has changed, and this must stay true.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_record_whose_creation_failed_during_a_backup_does_not_appear_later() {
     let backend = Backend::own_server().await;

@@ -1,4 +1,5 @@
-//! Some versions of MariaDB do not undo the escapes of JSON. So no text reaches the server with one.
+//! Some versions of MariaDB do not undo the escapes of JSON. So no text reaches the server with
+//! one.
 
 use std::sync::{Arc, Mutex};
 

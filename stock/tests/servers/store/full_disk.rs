@@ -9,7 +9,8 @@ use crate::standalone::store::full_disk::fill;
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;
 
-/// The disk fills up during a rush. No request is done in part, and the database has every answered one.
+/// The disk fills up during a rush. No request is done in part, and the database has every answered
+/// one.
 async fn fills_up_on_mariadb(over: impl Fn(&Backend) -> Arc<dyn StockRepository>) {
     let server = SqlServer::builder()
         .arg("--innodb-file-per-table=0")

@@ -24,7 +24,8 @@ async fn waiting_too_long_for_a_row_lock_fails_with_a_conflict() {
     assert_eq!(backend.store.read(key).await.unwrap(), Some(held));
 }
 
-/// The server rolls back the victim of a deadlock. What it writes afterwards belongs to no transaction that may commit.
+/// The server rolls back the victim of a deadlock. What it writes afterwards belongs to no
+/// transaction that may commit.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rest_of_a_transaction_that_the_server_has_rolled_back_never_commits() {
     let backend = Backend::mariadb().await;
@@ -57,8 +58,8 @@ async fn the_rest_of_a_transaction_that_the_server_has_rolled_back_never_commits
     assert_eq!(stored().await, Some(untouched));
 }
 
-/// With MySQL's default isolation, reading a missing record would lock the gap around its key, and block all new
-/// records there.
+/// With MySQL's default isolation, reading a missing record would lock the gap around its key, and
+/// block all new records there.
 #[tokio::test(flavor = "multi_thread")]
 async fn locking_a_missing_record_does_not_block_its_creation() {
     let backend = Backend::mariadb().await;
@@ -75,7 +76,8 @@ async fn locking_a_missing_record_does_not_block_its_creation() {
     looking.rollback().await;
 }
 
-/// By default servers also lock the gaps between rows, so other clients cannot create records there.
+/// By default servers also lock the gaps between rows, so other clients cannot create records
+/// there.
 #[tokio::test(flavor = "multi_thread")]
 async fn locking_a_missing_record_does_not_block_creating_another_record() {
     let backend = Backend::mariadb().await;

@@ -21,8 +21,8 @@ pub(crate) async fn both(url: &str) -> [Arc<dyn StockRepository>; 2] {
     ]
 }
 
-/// Every session sets the variables that it needs. Otherwise changes would be answered and lost, for example with
-/// `autocommit=0`.
+/// Every session sets the variables that it needs. Otherwise changes would be answered and lost,
+/// for example with `autocommit=0`.
 #[tokio::test(flavor = "multi_thread")]
 async fn confirmed_changes_survive_a_database_restart_with_unusual_server_defaults() {
     let backend = Backend::own_server().await;
@@ -81,7 +81,8 @@ async fn confirmed_changes_survive_a_database_restart_with_unusual_server_defaul
     }
 }
 
-/// With `unique_checks = 0` a server does not look for duplicates in those parts of an index that are not in its memory.
+/// With `unique_checks = 0` a server does not look for duplicates in those parts of an index that
+/// are not in its memory.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_is_recognised_even_if_the_server_disables_unique_checks() {
     let builder = SqlServer::builder()

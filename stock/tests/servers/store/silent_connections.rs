@@ -6,7 +6,8 @@ use testkit::{Mode, Proxy, eventually};
 use crate::support::backends::Backend;
 use crate::support::records;
 
-/// The runtime has one thread, so the connection goes silent after the commit and before the pool's ping.
+/// The runtime has one thread, so the connection goes silent after the commit and before the pool's
+/// ping.
 #[tokio::test]
 async fn writes_work_again_after_the_only_connection_went_silent_on_its_way_to_the_pool() {
     let backend = Backend::mariadb().await;

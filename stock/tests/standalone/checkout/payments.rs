@@ -39,7 +39,8 @@ pub(super) enum Notice {
 }
 
 impl Day {
-    /// A declined card needs no request, and the customer goes on. Some customers pay by bank transfer.
+    /// A declined card needs no request, and the customer goes on. Some customers pay by bank
+    /// transfer.
     pub(super) async fn try_to_pay(&mut self, id: usize) {
         let order = &mut self.orders[id];
         let tab = usize::from(self.random.random_ratio(1, 5));

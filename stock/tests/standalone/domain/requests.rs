@@ -3,8 +3,8 @@
 use stock::operation::{Id, Quantity};
 use stock::request::{OrderId, RequestId};
 
-/// Invalid quantities and ids are refused without asking the database. The message quotes only a few characters of
-/// them.
+/// Invalid quantities and ids are refused without asking the database. The message quotes only a
+/// few characters of them.
 #[test]
 fn oversized_quantities_and_ids_are_rejected_and_long_ids_are_not_echoed() {
     assert!(Quantity::new(1 << 53).is_err() && Id::new(1 << 63).is_err());

@@ -11,7 +11,8 @@ use crate::support::service::{Client, READY};
 #[tokio::test(flavor = "multi_thread")]
 async fn sighup_drains_the_instance_and_a_second_sighup_does_not_abort_the_drain() {
     own_process!();
-    // The tests may run under `nohup`. A child does not inherit a handler, so it gets the default action.
+    // The tests may run under `nohup`. A child does not inherit a handler, so it gets the default
+    // action.
     let _handler = signal(SignalKind::hangup()).unwrap();
     let service = Service::start(&[("STOCK_DRAIN", "600")]).await;
     let client = Client::new(service.url());

@@ -11,7 +11,8 @@ use crate::support::backends::{Backend, sim_locks};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, basket, lock};
 
-/// Another client holds the lock of the record. A request whose caller has given up must not be carried out later.
+/// Another client holds the lock of the record. A request whose caller has given up must not be
+/// carried out later.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_cancelled_while_waiting_for_a_lock_is_never_applied() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());

@@ -20,8 +20,9 @@ use crate::support::records::{self, basket, make_many};
 /// How long a request may wait in these tests.
 const WAIT: Duration = Duration::from_secs(5);
 
-/// Single changes and baskets, callers that give up, lock nodes that fail and come back, and transactions that panic.
-/// Each request is answered in time, and carried out once or not at all, as its answer says.
+/// Single changes and baskets, callers that give up, lock nodes that fail and come back, and
+/// transactions that panic. Each request is answered in time, and carried out once or not at all,
+/// as its answer says.
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_outages() {
     own_process!();
@@ -102,7 +103,8 @@ async fn ask_at_random(
     asked
 }
 
-/// A transaction that panics affects only its own requests. There are only two permits, so a lost one would be noticed.
+/// A transaction that panics affects only its own requests. There are only two permits, so a lost
+/// one would be noticed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_in_a_transaction_fails_its_request_and_later_requests_succeed() {
     own_process!();

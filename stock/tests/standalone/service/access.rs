@@ -69,8 +69,8 @@ async fn requests_with_a_foreign_host_or_origin_header_are_rejected() {
     assert_eq!(with("host", "localhost").await.status, 200);
 }
 
-/// nginx with a bare `proxy_pass` sends the name of its upstream as Host. So the page seems to come from another
-/// website.
+/// nginx with a bare `proxy_pass` sends the name of its upstream as Host. So the page seems to come
+/// from another website.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_with_a_valid_token_skips_the_host_and_origin_checks() {
     let running =

@@ -104,7 +104,8 @@ async fn a_long_poll_of_the_feed_returns_when_the_next_change_happens() {
     assert_eq!(changes(&list), [(1, 1)]);
 }
 
-/// Reads server-sent events until there are `count` changes. Returns them, and the id of the last event.
+/// Reads server-sent events until there are `count` changes. Returns them, and the id of the last
+/// event.
 async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u64, u64)>, String) {
     let mut request = client
         .ask(Method::GET, "/v1/changes")

@@ -68,7 +68,8 @@ async fn the_openapi_document_lists_the_routes_and_swagger_ui_is_served_locally(
     );
 }
 
-/// Checks that each field has an example of its own type, unless the field consists of other fields.
+/// Checks that each field has an example of its own type, unless the field consists of other
+/// fields.
 fn assert_examples(schema: &Value) {
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         let kinds = field["type"].to_string();

@@ -8,7 +8,8 @@ use crate::support::backends::Backend;
 use crate::support::own_process::own_process;
 use crate::support::service::{Answer, Client, READY, Running, config, open};
 
-/// During an update, instances of the old version continue. An instance that was forgotten should be noticed.
+/// During an update, instances of the old version continue. An instance that was forgotten should
+/// be noticed.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_on_a_newer_schema_stays_ready_and_reports_degraded() {
     own_process!();

@@ -22,7 +22,8 @@ struct Client {
 }
 
 impl Client {
-    /// Connects, and sends a first request. Tries again if a stall of this machine has left the connection idle for too long.
+    /// Connects, and sends a first request. Tries again if a stall of this machine has left the
+    /// connection idle for too long.
     async fn asking(running: &Running, path: &str) -> (Self, Response<Incoming>) {
         let address = running.service.as_ref().unwrap().address();
         let attempt = async || {

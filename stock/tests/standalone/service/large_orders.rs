@@ -18,7 +18,8 @@ async fn under_way(client: &Client) -> usize {
     count.unwrap().parse().unwrap()
 }
 
-/// Sends requests until one is rejected. The client of each waiting request hangs up. Returns how many wait.
+/// Sends requests until one is rejected. The client of each waiting request hangs up. Returns how
+/// many wait.
 async fn fill(client: &Client, path: &'static str, body: &Value) -> usize {
     for waiting in 0..200 {
         let mut request = JoinSet::new();

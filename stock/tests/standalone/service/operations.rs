@@ -212,7 +212,8 @@ async fn a_retried_request_is_replayed_and_not_applied_again_after_a_restart() {
     assert!(service.close().await && instance.close(PATIENCE).await);
 }
 
-/// Many clients repeat a request automatically after a 503. Without an id, this would be a second change.
+/// Many clients repeat a request automatically after a 503. Without an id, this would be a second
+/// change.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operation_needs_a_request_id_in_its_body_or_idempotency_key_header() {
     let running = Running::start().await;

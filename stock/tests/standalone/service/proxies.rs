@@ -28,7 +28,8 @@ impl Connection {
         self.0.write_all(text.as_bytes()).await.unwrap();
     }
 
-    /// Reads the next answer, which is short enough to come at once. Empty if the connection is closed.
+    /// Reads the next answer, which is short enough to come at once. Empty if the connection is
+    /// closed.
     async fn answer(&mut self) -> String {
         let mut answer = vec![0; 65_536];
         let read = tokio::time::timeout(Duration::from_secs(10), self.0.read(&mut answer))
@@ -68,7 +69,8 @@ async fn health_checks_succeed_with_http_1_0_head_and_any_host_header() {
     }
 }
 
-/// A proxy may send the head of a request before its body. A refused request must not break the next one.
+/// A proxy may send the head of a request before its body. A refused request must not break the
+/// next one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_body_of_a_rejected_request_does_not_break_the_connection() {
     let running = Running::start().await;
@@ -114,7 +116,8 @@ async fn send_with_late_body(running: &Running, head: &str, body: &str) -> Conne
     }
 }
 
-/// The service does not wait for the rest of the body. The answer says that the connection will be closed.
+/// The service does not wait for the rest of the body. The answer says that the connection will be
+/// closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rejected_request_with_an_unfinished_body_gets_connection_close() {
     let running = Running::start().await;

@@ -27,8 +27,8 @@ async fn put_creates_a_record_idempotently_and_fills_the_local_cache() {
     );
     let read = client.get("/v1/stocks/1/0").await;
     assert_eq!((read.status, &read.body), (200, &expected));
-    // The instance that created a record has it in its cache. Without Redis this lasts only for a moment, so the test
-    // tries again.
+    // The instance that created a record has it in its cache. Without Redis this lasts only for a
+    // moment, so the test tries again.
     let variants = std::sync::atomic::AtomicU64::new(2);
     let knows = async || {
         let path = format!(

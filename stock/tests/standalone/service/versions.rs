@@ -45,7 +45,8 @@ async fn a_reset_with_an_outdated_version_or_expected_stock_is_rejected() {
         .is_problem(422, "invalid_request");
 }
 
-/// `version` is the version before the request, even if the request changes the record more than once.
+/// `version` is the version before the request, even if the request changes the record more than
+/// once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_basket_with_one_outdated_record_version_is_rejected_as_a_whole() {
     let running = Running::start().await;

@@ -12,7 +12,8 @@ use stock::store::{self, DatabaseUrl};
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;
 
-/// Locks unit after unit, `at_once` at a time, until the disk is full. Returns the number of answered requests.
+/// Locks unit after unit, `at_once` at a time, until the disk is full. Returns the number of
+/// answered requests.
 pub(crate) async fn fill(repository: &dyn StockRepository, key: StockKey, at_once: usize) -> u64 {
     let mut answered = 0;
     let error = loop {
@@ -27,8 +28,8 @@ pub(crate) async fn fill(repository: &dyn StockRepository, key: StockKey, at_onc
     answered
 }
 
-/// SQLite ends a transaction by itself when the file is full. The driver would then count one transaction too many, and
-/// there is only one connection for writes.
+/// SQLite ends a transaction by itself when the file is full. The driver would then count one
+/// transaction too many, and there is only one connection for writes.
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() {
     let backend = Backend::sqlite().await;

@@ -21,8 +21,8 @@ async fn opening_an_unreachable_database_fails_as_unavailable() {
     }
 }
 
-/// SQLite has one writer at a time, from the beginning of its transaction. Writers of other processes wait for a while,
-/// and then get a conflict.
+/// SQLite has one writer at a time, from the beginning of its transaction. Writers of other
+/// processes wait for a while, and then get a conflict.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_fails_with_a_conflict_if_the_sqlite_file_stays_locked() {
     let backend = Backend::sqlite().await;
@@ -63,7 +63,8 @@ async fn reading_a_sqlite_file_without_tables_fails_with_missing_table() {
     assert!(matches!(error, StoreError::MissingTable(_)), "{error:?}");
 }
 
-/// A file without write access. Root may write to any file, so this one needs a newer SQLite for writes.
+/// A file without write access. Root may write to any file, so this one needs a newer SQLite for
+/// writes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_only_sqlite_file_fails_writes_with_store_read_only_and_allows_reads() {
     let backend = Backend::sqlite().await;

@@ -20,7 +20,8 @@ async fn open(args: &[&str], (width, height): (u32, u32)) -> (Playing, Browser) 
     (playing, browser)
 }
 
-/// Waits until the article on sale has unpaid units in the table, and compares its figures with those of the sale.
+/// Waits until the article on sale has unpaid units in the table, and compares its figures with
+/// those of the sale.
 async fn assert_sale_agrees_with_its_record(browser: &Browser) {
     let both = "(() => {
         const sale = document.querySelector('.sale:last-child');

@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-/// The longest time for a statement. Each gets a random part of it, so that nodes overtake each other.
+/// The longest time for a statement. Each gets a random part of it, so that nodes overtake each
+/// other.
 const LONGEST: Duration = Duration::from_millis(200);
 
 /// How many commands are sent at once, so that the node does not wait for the proxy.

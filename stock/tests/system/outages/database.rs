@@ -13,8 +13,8 @@ use stock::unit_of_work::UnitOfWork;
 use crate::support::backends::{Backend, migrated, sim_locks};
 use crate::support::records;
 
-/// The longest time without an answer: the timeouts for a connection, a statement and a commit, eight seconds each, and
-/// a wait for a lease with the same delays.
+/// The longest time without an answer: the timeouts for a connection, a statement and a commit,
+/// eight seconds each, and a wait for a lease with the same delays.
 const LONGEST_SILENCE: Duration = Duration::from_secs(30);
 
 /// The answers that a buyer got before the outage.
@@ -147,7 +147,8 @@ async fn the_redlock_repository_loses_no_confirmed_change_if_the_database_hangs(
     survives(Outage::Hung, &backend, backend.redlocked(&sim_locks()), 8).await;
 }
 
-/// If COMMIT was sent and not answered, the server may carry it out later. Errors before COMMIT are definite.
+/// If COMMIT was sent and not answered, the server may carry it out later. Errors before COMMIT are
+/// definite.
 #[tokio::test]
 async fn on_a_hung_database_only_a_commit_has_an_unknown_outcome() {
     let backend = Backend::own_server().await;

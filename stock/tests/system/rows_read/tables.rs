@@ -6,9 +6,9 @@ use crate::support::backends::Backend;
 
 /// Fills the tables from `seq`, which has the numbers from 1 to `$N`.
 ///
-/// Record 1 has every second log entry, and all holds, of which only the last one is open. The last record is the only
-/// one in warehouse 9, and the only one that is running out. The first 100 entries and holds are from 2020. Each
-/// order has a customer of its own.
+/// Record 1 has every second log entry, and all holds, of which only the last one is open. The last
+/// record is the only one in warehouse 9, and the only one that is running out. The first 100
+/// entries and holds are from 2020. Each order has a customer of its own.
 const FILL: [&str; 5] = [
     "INSERT INTO product_stocks (id, product_id, variant_id, warehouse_id, stock, available_stock,
         locked_stock, held_locked, version)
@@ -67,7 +67,8 @@ impl Tables {
         tables
     }
 
-    /// Moves what the test has written into SQLite's file. A later checkpoint would count as reading.
+    /// Moves what the test has written into SQLite's file. A later checkpoint would count as
+    /// reading.
     pub(super) async fn checkpoint(&self) {
         if self.is_file() {
             self.backend
@@ -80,7 +81,8 @@ impl Tables {
         self.backend.url.starts_with("sqlite:")
     }
 
-    /// What was read so far: rows and index entries by the server, or pages of files by this process.
+    /// What was read so far: rows and index entries by the server, or pages of files by this
+    /// process.
     pub(super) async fn meter(&self) -> u64 {
         if self.is_file() {
             let counters = std::fs::read_to_string("/proc/self/io").unwrap();

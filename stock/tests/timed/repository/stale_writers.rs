@@ -149,7 +149,8 @@ async fn a_paused_process_holding_row_locks_blocks_others_only_briefly_on_mariad
     .await;
 }
 
-/// A SQLite file has one writer at a time. So a process may be paused only outside of a transaction.
+/// A SQLite file has one writer at a time. So a process may be paused only outside of a
+/// transaction.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lock_holder_paused_outside_a_transaction_corrupts_no_stock_on_sqlite() {
     let backend = Backend::sqlite().await;

@@ -17,7 +17,8 @@ use crate::support::failpoints::BEFORE_COMMIT;
 use crate::support::records::{self, basket, make_many};
 use crate::support::worker::{self, TTL, Worker, urls};
 
-/// Clients of some instances that order baskets until they are stopped. Records the time of the slowest basket.
+/// Clients of some instances that order baskets until they are stopped. Records the time of the
+/// slowest basket.
 struct Rush {
     slowest: Arc<AtomicU64>,
     is_over: Arc<AtomicBool>,
@@ -77,7 +78,8 @@ impl Rush {
     }
 }
 
-/// Three running instances, and a fourth one in another process that has stopped in the middle of a basket.
+/// Three running instances, and a fourth one in another process that has stopped in the middle of a
+/// basket.
 struct Stopped {
     process: Worker,
     /// The records of its basket.

@@ -13,14 +13,15 @@ use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 
-/// The longest delay of a batch that meets the first locked row. MySQL waits for a row for at least a second, and
-/// checks its clock once a second.
+/// The longest delay of a batch that meets the first locked row. MySQL waits for a row for at least
+/// a second, and checks its clock once a second.
 const FIRST: Duration = Duration::from_millis(2_500);
 
 /// The longest delay when such a writer is known.
 const LATER: Duration = Duration::from_millis(700);
 
-/// The instance knows these rows from earlier changes. One row after the other is locked by another writer.
+/// The instance knows these rows from earlier changes. One row after the other is locked by another
+/// writer.
 pub(crate) async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Backend) {
     stock::metrics::install();
     let repository = Redlocked::new(backend.leased.clone(), sim_locks());
@@ -95,8 +96,8 @@ async fn requests_waiting_on_many_locked_rows_do_not_starve_other_requests() {
     assert_eq!(missing.code(), "not_found", "{missing:?}");
     let took = began.elapsed();
     assert!(took < Duration::from_millis(1_500), "it took {took:?}");
-    // A row that was locked when a request came, and free right after that. It is retried after the rows that wait
-    // already, twelve of them a second.
+    // A row that was locked when a request came, and free right after that. It is retried after the
+    // rows that wait already, twelve of them a second.
     let briefly = records::make(&repository, 10).await;
     let mut other = backend.store.begin().await.unwrap();
     other.lock_rows(&[briefly]).await.unwrap();

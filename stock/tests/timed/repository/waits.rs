@@ -33,8 +33,8 @@ async fn a_basket_that_times_out_on_a_locked_row_is_never_applied() {
     );
 }
 
-/// Another writer has the row locked. Requests for other rows continue meanwhile, and this one succeeds when the row is
-/// free.
+/// Another writer has the row locked. Requests for other rows continue meanwhile, and this one
+/// succeeds when the row is free.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_row_does_not_delay_requests_for_other_records() {
     let backend = Backend::mariadb().await;

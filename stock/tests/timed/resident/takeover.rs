@@ -24,7 +24,8 @@ const COMMITTED: &str = "resident-before-removal";
 /// How long after the end of the lease another instance takes over.
 const GRACE: Duration = Duration::from_secs(4);
 
-/// A database, a Redis that is also the lock node, a record, and two sellers. The first one writes the orders.
+/// A database, a Redis that is also the lock node, a record, and two sellers. The first one writes
+/// the orders.
 struct Scene {
     backend: Backend,
     _redis: RedisServer,
@@ -93,7 +94,8 @@ impl Scene {
         );
     }
 
-    /// Checks that the database has all answered orders. A killed seller may have had `in_flight` more.
+    /// Checks that the database has all answered orders. A killed seller may have had `in_flight`
+    /// more.
     async fn adds_up(mut self, in_flight: usize) {
         let mut answered = self.first.end().await;
         answered.extend(self.second.end().await);

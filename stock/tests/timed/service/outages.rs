@@ -25,7 +25,8 @@ async fn losing_the_lock_quorum_delays_writes_by_at_most_about_two_seconds() {
             .await
             .ok()
     };
-    // Uses another record than the requests below, because the instance keeps its lease for a moment.
+    // Uses another record than the requests below, because the instance keeps its lease for a
+    // moment.
     buy(0).await;
     nodes[0].pause().await.unwrap();
     nodes[1].pause().await.unwrap();
@@ -35,7 +36,8 @@ async fn losing_the_lock_quorum_delays_writes_by_at_most_about_two_seconds() {
     assert!(took < Duration::from_millis(2_500), "{took:?}");
 }
 
-/// Orders that wait for a row must not take all database connections. The reads must end before the orders time out.
+/// Orders that wait for a row must not take all database connections. The reads must end before the
+/// orders time out.
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_waiting_for_a_row_lock_leave_database_connections_for_reads() {
     let shop = Shop::open().await;

@@ -41,8 +41,8 @@ struct Run {
     /// The seed of the faults. Each further round adds one to it.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How long to run rounds, in minutes. A round takes a minute or less, but is never shorter than its scenario.
-    /// Default: one round.
+    /// How long to run rounds, in minutes. A round takes a minute or less, but is never shorter
+    /// than its scenario. Default: one round.
     #[arg(long)]
     minutes: Option<f64>,
     /// Bugs to plant in clients and instances: names of failpoints, separated by commas.
@@ -76,12 +76,12 @@ async fn carry_out() -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The pause after a round that could not be run to its end. Without it, a missing program would be tried without a
-/// pause.
+/// The pause after a round that could not be run to its end. Without it, a missing program would be
+/// tried without a pause.
 const BREATH: Duration = Duration::from_secs(1);
 
-/// Runs rounds until the time is over. Prints a line for each round, and the whole summary of a failed one. It is also
-/// a failure if no round ran.
+/// Runs rounds until the time is over. Prints a line for each round, and the whole summary of a
+/// failed one. It is also a failure if no round ran.
 async fn rounds(run: &Run) -> anyhow::Result<ExitCode> {
     let mut chosen = chosen(&run.scenario)?;
     chosen.retain(|scenario| match scenario.available() {

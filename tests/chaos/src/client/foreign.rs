@@ -1,5 +1,6 @@
-//! Lock clients of other libraries, with the same orders and events: pottery and redlock-py (Python), and rslock. They
-//! have no tokens. So they compare the value that they have read when they write.
+//! Lock clients of other libraries, with the same orders and events: pottery and redlock-py
+//! (Python), and rslock. They have no tokens. So they compare the value that they have read when
+//! they write.
 
 use std::path::Path;
 use std::process::Command;
@@ -20,8 +21,8 @@ use crate::ledger::Ledger;
 /// The argument that makes this program a client with rslock.
 pub const RSLOCK_ROLE: &str = "client-rslock";
 
-/// The planted bug of a client without tokens: it continues after the end of its lease, and compares nothing when it
-/// writes.
+/// The planted bug of a client without tokens: it continues after the end of its lease, and
+/// compares nothing when it writes.
 const WRITES_BLINDLY: &str = "foreign-writes-blindly";
 
 const PYTHON: &str = include_str!("foreign.py");

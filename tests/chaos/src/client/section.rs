@@ -59,7 +59,8 @@ impl<'a> Section<'a> {
         };
         let reads = habits.reads > 0 && rng.random_ratio(habits.reads, 1_000);
         let time = match habit {
-            // Long enough that the lock would never be free if new readers did not wait for writers.
+            // Long enough that the lock would never be free if new readers did not wait for
+            // writers.
             Habit::Short if reads => rng.random_range(0..80),
             Habit::Short => rng.random_range(0..habits.short_ms),
             Habit::Long => rng.random_range(work.orders.ttl_ms..work.orders.ttl_ms * 2),

@@ -1,4 +1,5 @@
-//! Faults of clients and instances: paused for longer than a lease, killed, or told to drop their waiting futures.
+//! Faults of clients and instances: paused for longer than a lease, killed, or told to drop their
+//! waiting futures.
 
 use std::fmt;
 use std::sync::Arc;
@@ -190,7 +191,8 @@ async fn tell(child: &Child, question: Question) -> anyhow::Result<()> {
     Ok(child.process().say(&serde_json::to_string(&ask)?).await?)
 }
 
-/// A fault during all of which a member is paused. So the member learns of the fault only when it is over.
+/// A fault during all of which a member is paused. So the member learns of the fault only when it
+/// is over.
 #[derive(Debug)]
 pub(crate) struct Unnoticed<F> {
     pub(crate) pause: MemberFault,

@@ -1,4 +1,5 @@
-//! Faults of a connection between a client and a server: a proxy delays bytes, drops them, or resets the connection.
+//! Faults of a connection between a client and a server: a proxy delays bytes, drops them, or
+//! resets the connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +34,8 @@ pub(crate) enum Trouble {
     NoRequests,
     /// Connections are reset once.
     Reset,
-    /// Requests do not arrive, and in the end the connections are reset. So these requests are never carried out.
+    /// Requests do not arrive, and in the end the connections are reset. So these requests are
+    /// never carried out.
     NoRequestsThenReset,
 }
 

@@ -13,7 +13,8 @@ use super::{Fault, until};
 /// What happens to the primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PrimaryTrouble {
-    /// The Sentinel with this number is told to replace it. It takes writes for about ten more seconds.
+    /// The Sentinel with this number is told to replace it. It takes writes for about ten more
+    /// seconds.
     Replaced { leader: usize },
     /// It is killed, and comes back without its data.
     Killed,
@@ -187,7 +188,8 @@ impl Fault for ReplicasLag {
     }
 }
 
-/// A pause that begins when the Sentinels switch, so that the client holds leases which the new primary lacks.
+/// A pause that begins when the Sentinels switch, so that the client holds leases which the new
+/// primary lacks.
 #[derive(Debug)]
 pub(crate) struct PausedAtSwitch {
     pub(crate) group: Arc<SentinelGroup>,

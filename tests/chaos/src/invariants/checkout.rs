@@ -1,7 +1,8 @@
-//! Each call of the checkout has the effect that the manual describes, or one of the manual's rejections.
+//! Each call of the checkout has the effect that the manual describes, or one of the manual's
+//! rejections.
 //!
-//! The log of each order is replayed on a model, which says what entries the next call must have. This relies on the
-//! customers, who make one call of an order at a time.
+//! The log of each order is replayed on a model, which says what entries the next call must have.
+//! This relies on the customers, who make one call of an order at a time.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,8 @@ pub(super) fn check(history: &History) -> Vec<String> {
         }
     }
     for entries in of_order.values_mut() {
-        // The requests of an order have different times, because an expiry never shares a transaction with a call.
+        // The requests of an order have different times, because an expiry never shares a
+        // transaction with a call.
         entries.sort_by_key(|entry| (entry.at, entry.position));
         broken.extend(replay(entries, &calls));
     }

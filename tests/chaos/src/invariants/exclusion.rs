@@ -1,5 +1,6 @@
-//! No two guards of one key are valid at the same time, except those of readers. A guard counts as valid until its
-//! release, or until the end that its lease last reported, even if its process is paused or dead.
+//! No two guards of one key are valid at the same time, except those of readers. A guard counts as
+//! valid until its release, or until the end that its lease last reported, even if its process is
+//! paused or dead.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,8 @@ pub(crate) fn overlaps(
     let keys: BTreeSet<_> = sections.iter().flat_map(|section| &section.keys).collect();
     let mut found = Vec::new();
     for key in keys {
-        // Sections are sorted by their start. So it is enough to know the writer and the reader with the latest end.
+        // Sections are sorted by their start. So it is enough to know the writer and the reader
+        // with the latest end.
         let mut longest: [Option<&Section>; 2] = [None; 2];
         for &section in sections.iter().filter(|section| section.keys.contains(key)) {
             let others = longest

@@ -1,5 +1,6 @@
-//! Holds agree with the log: they are never negative, add up to the locked and reserved units of the records, and
-//! expire once and not too early. Operations without an order never take the units of an order.
+//! Holds agree with the log: they are never negative, add up to the locked and reserved units of
+//! the records, and expire once and not too early. Operations without an order never take the units
+//! of an order.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,8 @@ use super::once::EXPIRY;
 use crate::instance::{Call, Key};
 use crate::record::{Asked, History, Logged};
 
-/// The name under which the units of operations without an order are counted. The database has no hold for them.
+/// The name under which the units of operations without an order are counted. The database has no
+/// hold for them.
 const NO_ORDER: &str = "no order";
 
 /// The hold of an order on a record.
@@ -44,7 +46,8 @@ pub(super) fn check(history: &History) -> Vec<String> {
     broken
 }
 
-/// The seconds of each request that sets a cart. A line that shrinks gets that time too, but its entry does not show it.
+/// The seconds of each request that sets a cart. A line that shrinks gets that time too, but its
+/// entry does not show it.
 fn cart_times(history: &History) -> BTreeMap<&str, i64> {
     let mut times = BTreeMap::new();
     for op in &history.ops {

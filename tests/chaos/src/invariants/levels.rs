@@ -1,4 +1,5 @@
-//! The effect of operations on levels, written again independently, because the program's own version is under test.
+//! The effect of operations on levels, written again independently, because the program's own
+//! version is under test.
 
 use crate::record::Logged;
 

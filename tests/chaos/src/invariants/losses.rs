@@ -1,5 +1,6 @@
-//! A Redis that loses its data may lose only orders that were answered a moment before and not yet written. All entries
-//! in the log must be there once and agree with the answers. All earlier and later orders must be in the log.
+//! A Redis that loses its data may lose only orders that were answered a moment before and not yet
+//! written. All entries in the log must be there once and agree with the answers. All earlier and
+//! later orders must be in the log.
 
 use std::time::Duration;
 
@@ -38,8 +39,8 @@ mod tests {
     /// How long Redis is down, in milliseconds.
     const AWAY: i64 = 400;
 
-    /// The violations for a lock that is missing in the log. Its request and its answer came this many milliseconds
-    /// after Redis died.
+    /// The violations for a lock that is missing in the log. Its request and its answer came this
+    /// many milliseconds after Redis died.
     fn lost(asked_for: i64, answered: i64) -> usize {
         let (record, from) = (Record::new(), now());
         let after = |millis: i64| from.saturating_add_signed(millis * 1_000_000);

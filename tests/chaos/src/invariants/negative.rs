@@ -1,5 +1,5 @@
-//! No level was ever negative. The levels are calculated again from the log, because the stored numbers cannot be
-//! negative even if they are wrong.
+//! No level was ever negative. The levels are calculated again from the log, because the stored
+//! numbers cannot be negative even if they are wrong.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! Every answered operation is in the log exactly once, and agrees with its answer. A refused one is not there. One
-//! with an unknown outcome is there once or not at all, and never in part. There are no other entries.
+//! Every answered operation is in the log exactly once, and agrees with its answer. A refused one
+//! is not there. One with an unknown outcome is there once or not at all, and never in part. There
+//! are no other entries.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,8 @@ pub(super) enum Answers {
     Promised,
 }
 
-/// The same, but some entries may be missing. The function decides from the time of the request and of the answer.
+/// The same, but some entries may be missing. The function decides from the time of the request and
+/// of the answer.
 pub(super) fn check_unless(
     history: &History,
     answers: Answers,

@@ -1,5 +1,5 @@
-//! If an operation was answered before another one was requested, it has the smaller version in every record of both. A
-//! read never returns an older version than an earlier answer.
+//! If an operation was answered before another one was requested, it has the smaller version in
+//! every record of both. A read never returns an older version than an earlier answer.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Work continues: an operation succeeded before, and another one succeeds within five seconds after the last fault.
-//! `load` also measures the throughput.
+//! Work continues: an operation succeeded before, and another one succeeds within five seconds
+//! after the last fault. `load` also measures the throughput.
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ const SOON: Duration = Duration::from_secs(5);
 /// How often this is checked.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// Lets the clients work until then. If nothing has succeeded since the last fault, it waits for the next success, for
-/// five seconds at most.
+/// Lets the clients work until then. If nothing has succeeded since the last fault, it waits for
+/// the next success, for five seconds at most.
 pub(crate) async fn work_until(until: Instant, record: &Record) {
     sleep_until(until).await;
     while record.waits_for_work() && now() <= record.hurt_until() + nanos(SOON) {
@@ -52,7 +52,8 @@ mod tests {
     use super::*;
     use crate::record::Span;
 
-    /// An operation succeeds before a fault, and another one this long after it, unless `again` is `None`.
+    /// An operation succeeds before a fault, and another one this long after it, unless `again` is
+    /// `None`.
     fn record(again: Option<Duration>) -> Record {
         let record = Record::new();
         let to = now();

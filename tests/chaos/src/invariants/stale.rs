@@ -1,5 +1,6 @@
-//! No write with an older token comes after one with a newer token, neither in the ledger nor in the log of a stock
-//! record. No accepted write is lost: each begins with the value of the previous one.
+//! No write with an older token comes after one with a newer token, neither in the ledger nor in
+//! the log of a stock record. No accepted write is lost: each begins with the value of the previous
+//! one.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
-//! The levels of a record are the sum of its log. There is one entry for each version. Each begins with the levels of
-//! the previous one, and has the effect of its operation. The last one ends with the present levels. Version 0 is the
-//! creation. The stock is the sum of all added units, without the deducted ones.
+//! The levels of a record are the sum of its log. There is one entry for each version. Each begins
+//! with the levels of the previous one, and has the effect of its operation. The last one ends with
+//! the present levels. Version 0 is the creation. The stock is the sum of all added units, without
+//! the deducted ones.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! No token of a key is granted twice. A client that asks after another one got the lock gets a larger token. Only
-//! readers of a shared lock may have the same token.
+//! No token of a key is granted twice. A client that asks after another one got the lock gets a
+//! larger token. Only readers of a shared lock may have the same token.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! A request for a whole order moves every hold of the order. No order is paid or extended after one of its holds has
-//! expired. This relies on the buyers, who lock each order once.
+//! A request for a whole order moves every hold of the order. No order is paid or extended after
+//! one of its holds has expired. This relies on the buyers, who lock each order once.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,8 @@ pub(super) fn check(history: &History) -> Vec<String> {
     broken
 }
 
-/// Compares what a request has moved with what its order had locked. `entries` are all entries of the order.
+/// Compares what a request has moved with what its order had locked. `entries` are all entries of
+/// the order.
 fn wrong(id: &str, verb: &str, entries: &[&Logged]) -> Option<String> {
     let units = |counts: &dyn Fn(&Logged) -> bool| {
         let mut units = Units::new();

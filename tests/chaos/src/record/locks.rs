@@ -1,4 +1,5 @@
-//! Combines the events of lock clients into sections: the requested keys, the lease, and its duration.
+//! Combines the events of lock clients into sections: the requested keys, the lease, and its
+//! duration.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use crate::clock::Nanos;
 /// An event and its client.
 #[derive(Debug, Clone)]
 pub(crate) struct Heard {
-    /// The client, with the number of its process. A restarted client counts its sections from the beginning.
+    /// The client, with the number of its process. A restarted client counts its sections from the
+    /// beginning.
     pub(crate) client: String,
     /// Whether it uses this crate, and so has tokens.
     pub(crate) ours: bool,
@@ -37,7 +39,8 @@ pub(crate) struct Section {
     pub(crate) asked: Nanos,
     pub(crate) entered: Nanos,
     pub(crate) token: Option<u64>,
-    /// The last moment at which the lease was certainly valid: its release, or the end that it last reported.
+    /// The last moment at which the lease was certainly valid: its release, or the end that it
+    /// last reported.
     pub(crate) until: Nanos,
     /// Whether its holder still worked at the end of the lease.
     pub(crate) overstayed: bool,

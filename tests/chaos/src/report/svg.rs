@@ -1,4 +1,5 @@
-//! The timeline: bars for the throughput in each quarter of a second, and below them a band for each fault.
+//! The timeline: bars for the throughput in each quarter of a second, and below them a band for
+//! each fault.
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,6 @@
-//! Clients of other lock libraries and of this crate change one counter while nodes fail. If another library breaks
-//! exclusion, the report names the stale guard. A write with a token is never lost.
+//! Clients of other lock libraries and of this crate change one counter while nodes fail. If
+//! another library breaks exclusion, the report names the stale guard. A write with a token is
+//! never lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -160,7 +161,8 @@ fn note(history: &mut History) {
     history.notes.extend(notes);
 }
 
-/// The clients with stale guards, and how often. Conflicts between clients of this crate are violations instead.
+/// The clients with stale guards, and how often. Conflicts between clients of this crate are
+/// violations instead.
 fn stale(history: &History) -> BTreeMap<String, u64> {
     let mut stale = BTreeMap::new();
     for (earlier, later) in overlaps(history, |_: &Section| true) {

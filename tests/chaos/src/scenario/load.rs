@@ -1,5 +1,6 @@
-//! Saturation with faults: more buyers than `stock serve` accepts, over HTTP, while nodes hang, and the database hangs
-//! and dies. Memory stays flat, nothing leaks, queues are bounded, and throughput recovers soon after each fault.
+//! Saturation with faults: more buyers than `stock serve` accepts, over HTTP, while nodes hang, and
+//! the database hangs and dies. Memory stays flat, nothing leaks, queues are bounded, and
+//! throughput recovers soon after each fault.
 
 mod checks;
 mod rush;
@@ -105,7 +106,8 @@ fn teller(
     }
 }
 
-/// Compares the log with the answers. Further entries must belong to requests with unknown outcomes.
+/// Compares the log with the answers. Further entries must belong to requests with unknown
+/// outcomes.
 async fn counted(
     world: &StockWorld,
     samples: &[Sample],

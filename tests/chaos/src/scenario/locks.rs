@@ -1,4 +1,5 @@
-//! Scenarios of the lock alone: client processes compete for a few keys, and change a ledger under them.
+//! Scenarios of the lock alone: client processes compete for a few keys, and change a ledger under
+//! them.
 
 use std::path::Path;
 use std::sync::Arc;

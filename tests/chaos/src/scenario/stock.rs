@@ -1,4 +1,5 @@
-//! Scenarios of stock: buyers change a few records through instances, with lock nodes and a database.
+//! Scenarios of stock: buyers change a few records through instances, with lock nodes and a
+//! database.
 
 mod buyer;
 mod counter;
@@ -70,14 +71,16 @@ pub(crate) enum Work {
     Lock,
     /// All operations of an order's life, on several records, and reads.
     Everything,
-    /// The same beside customers, who use the checkout that the manual advises. Requests must be forwarded to the
-    /// writer. Buyers read the database, and a reader of each instance reads its cache.
+    /// The same beside customers, who use the checkout that the manual advises. Requests must be
+    /// forwarded to the writer. Buyers read the database, and a reader of each instance reads its
+    /// cache.
     Checkouts,
     /// All operations without reads, because caches may have older versions.
     Changes,
     /// Orders, which are paid in time or not.
     Orders,
-    /// Whole orders from several warehouses, removals and transfers. Each request goes to two instances at once.
+    /// Whole orders from several warehouses, removals and transfers. Each request goes to two
+    /// instances at once.
     WholeOrders,
     /// Mixed baskets, most with the first record, and their payments. The first buyers send
     /// [`Self::WholeOrders`].
@@ -103,7 +106,8 @@ pub(crate) struct StockStage {
     pub(crate) quarantine: bool,
     /// Whether the connections to the nodes can fail.
     pub(crate) node_links: bool,
-    /// The Redis for resident records, if there is one, and whether it loses its data when it is killed.
+    /// The Redis for resident records, if there is one, and whether it loses its data when it is
+    /// killed.
     pub(crate) levels: Option<Servers>,
     /// Whether the database is MySQL 9 in a container, instead of an installed server.
     pub(crate) container: bool,
@@ -116,8 +120,8 @@ pub(crate) struct StockStage {
     pub(crate) records: u64,
     pub(crate) opening: u64,
     pub(crate) work: Work,
-    /// If set, a COMMIT must have been in flight during a fault, so that its outcome was looked up later. This step
-    /// is repeated after the plan until that has happened.
+    /// If set, a COMMIT must have been in flight during a fault, so that its outcome was looked up
+    /// later. This step is repeated after the plan until that has happened.
     pub(crate) settles: Option<fn(&StockWorld) -> Step>,
     /// Whether each fault waits until the instances work again. The faults then never overlap.
     pub(crate) paced: bool,

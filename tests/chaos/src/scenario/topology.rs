@@ -1,7 +1,8 @@
 //! Scenarios with one node that has several servers: a primary behind Sentinels, or a cluster.
 //!
-//! Some clients stay connected for the whole round. Others are new processes, which know nothing of earlier faults. A round
-//! is a series of episodes. After each episode the servers recover, and each connected client must get locks again.
+//! Some clients stay connected for the whole round. Others are new processes, which know nothing of
+//! earlier faults. A round is a series of episodes. After each episode the servers recover, and
+//! each connected client must get locks again.
 
 mod clients;
 mod cluster;

@@ -1,5 +1,5 @@
-//! Bugs that are planted in the real code. Each must break its invariant. A suite that misses them would miss others
-//! too.
+//! Bugs that are planted in the real code. Each must break its invariant. A suite that misses them
+//! would miss others too.
 
 use std::time::Duration;
 
@@ -93,7 +93,8 @@ async fn chaos_catches_a_missing_entry_in_the_stock_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_lost_commit_that_is_reported_as_a_success() {
-    // The bug keeps the service from looking up any COMMIT. So after its short plan, the scenario goes on cutting.
+    // The bug keeps the service from looking up any COMMIT. So after its short plan, the scenario
+    // goes on cutting.
     let invariant = "every answered operation logged exactly once";
     caught_within(
         SHORT,
@@ -115,7 +116,8 @@ async fn chaos_catches_a_success_response_when_the_database_dies_during_commit()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_change_feed_that_skips_late_commits() {
-    // The consumer must read during a late commit. So the database stays up, and still a round may have none.
+    // The consumer must read during a late commit. So the database stays up, and still a round may
+    // have none.
     let invariant = "nothing odd was seen: a consumer got version";
     caught_within(
         None,
@@ -199,7 +201,8 @@ async fn chaos_catches_dropped_orders_even_when_redis_also_loses_data() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_response_sent_before_the_commit() {
-    // Without HTTP, because a service cannot respond without a record, and buyers would retry for a long time.
+    // Without HTTP, because a service cannot respond without a record, and buyers would retry for a
+    // long time.
     let invariant = "real time agrees with versions";
     caught_within(
         SHORT,

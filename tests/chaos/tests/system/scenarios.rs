@@ -1,5 +1,5 @@
-//! Runs every scenario once with a fixed seed, and expects that all invariants hold. `cargo xtask chaos` runs them with
-//! other seeds, and for longer.
+//! Runs every scenario once with a fixed seed, and expects that all invariants hold. `cargo xtask
+//! chaos` runs them with other seeds, and for longer.
 
 use crate::support::scenarios::scenarios;
 use crate::{containers, timed};

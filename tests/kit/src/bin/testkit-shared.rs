@@ -1,4 +1,5 @@
-//! Runs one SQL server for all tests of a run: `testkit-shared sql` for the installed one, or `testkit-shared IMAGE` for a container, such as `mysql:9`.
+//! Runs one SQL server for all tests of a run: `testkit-shared sql` for the installed one, or
+//! `testkit-shared IMAGE` for a container, such as `mysql:9`.
 //!
 //! Prints the server's URL when it answers, and stops the server when standard input ends. If this
 //! program is interrupted or killed, the reaper stops the server.

@@ -108,7 +108,8 @@ pub fn flag_cells(arg: &Arg) -> [String; 3] {
     [flag, default, help]
 }
 
-/// Returns the subcommands that have none of their own, each with its words after the program's name.
+/// Returns the subcommands that have none of their own, each with its words after the program's
+/// name.
 fn subcommands(parent: &Command) -> Vec<(String, &Command)> {
     let mut found = Vec::new();
     for command in parent.get_subcommands() {

@@ -19,7 +19,8 @@ pub(crate) const LOG: &str = "server.log";
 /// A server process, its folder and its port.
 #[derive(Debug)]
 pub(crate) struct LocalHost {
-    // Declared before the folder, so that it is dropped first. A dying server must not write into a removed folder.
+    // Declared before the folder, so that it is dropped first. A dying server must not write into
+    // a removed folder.
     process: Mutex<Option<Process>>,
     program: PathBuf,
     args: Vec<String>,

@@ -33,7 +33,8 @@ pub struct Panel {
     pub rows: &'static [Row],
 }
 
-/// Draws the panels below each other. The chart has its own background, so that it is readable on light and dark pages.
+/// Draws the panels below each other. The chart has its own background, so that it is readable on
+/// light and dark pages.
 ///
 /// # Errors
 ///

@@ -1,7 +1,7 @@
 //! Lets a bench contain its own tests, so that it is compiled only once.
 //!
-//! `cargo bench` passes `--bench`, and then the program measures. Test runners do not, and then it runs its tests. A
-//! test starts the program again for a short measurement.
+//! `cargo bench` passes `--bench`, and then the program measures. Test runners do not, and then it
+//! runs its tests. A test starts the program again for a short measurement.
 
 use std::ffi::OsStr;
 use std::io;
@@ -20,8 +20,8 @@ macro_rules! tests {
     ($($test:ident),* $(,)?) => { &[$((stringify!($test), $test)),*] };
 }
 
-/// Lists or runs the tests as the command line says. They belong to the tier `system`, and are ignored unless they are
-/// `enabled`.
+/// Lists or runs the tests as the command line says. They belong to the tier `system`, and are
+/// ignored unless they are `enabled`.
 #[must_use]
 pub fn run_tests(tests: &[Test], enabled: bool) -> ExitCode {
     let trial = |&(name, test): &Test| {
@@ -49,7 +49,8 @@ pub fn run_bench(arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> io::
     Ok(printed)
 }
 
-/// Returns the labels of the rows that the tables of figures on a page have, but the `printed` tables lack.
+/// Returns the labels of the rows that the tables of figures on a page have, but the `printed`
+/// tables lack.
 #[must_use]
 pub fn missing_rows(page: &Document, printed: &str) -> Vec<String> {
     // A row of figures has the name of its scene as code in its second cell.

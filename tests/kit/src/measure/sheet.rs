@@ -84,7 +84,8 @@ impl Line {
         }
     }
 
-    /// Divides the first contender by `other` round by round, because a disturbance affects both sides of a round.
+    /// Divides the first contender by `other` round by round, because a disturbance affects both
+    /// sides of a round.
     fn ratio(&self, other: &Rounds) -> Option<String> {
         let first = self.contenders.first()?;
         if first.contender == other.contender {

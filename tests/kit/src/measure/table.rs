@@ -32,8 +32,8 @@ pub struct Row {
 }
 
 impl Row {
-    /// A row with its `label` for readers. A `scene` is its name on the command line, and may have a variant after a
-    /// colon, as in "throughput: 3 nodes".
+    /// A row with its `label` for readers. A `scene` is its name on the command line, and may have
+    /// a variant after a colon, as in "throughput: 3 nodes".
     #[must_use]
     pub const fn new(label: &'static str, scene: &'static str, measure: Measure) -> Self {
         Self {
@@ -69,7 +69,8 @@ impl Row {
 }
 
 impl Table<'_> {
-    /// Writes the medians as Markdown, without the rows and columns that were not measured. `None` if nothing is left.
+    /// Writes the medians as Markdown, without the rows and columns that were not measured. `None`
+    /// if nothing is left.
     #[must_use]
     pub fn markdown(&self, sheet: &Sheet) -> Option<String> {
         let has = |row: &Row, column: &Column| row.median(sheet, column).is_some();

@@ -23,7 +23,8 @@ impl Times {
         self.0.len()
     }
 
-    /// Returns the seconds that `percent` of the durations do not exceed. Not a number if there are no durations.
+    /// Returns the seconds that `percent` of the durations do not exceed. Not a number if there are
+    /// no durations.
     #[must_use]
     pub fn percentile(&self, percent: usize) -> f64 {
         let mut sorted = self.0.clone();

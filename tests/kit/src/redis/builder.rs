@@ -47,7 +47,8 @@ impl Default for RedisBuilder {
 }
 
 impl RedisBuilder {
-    /// Adds a word to the server's command line, such as `--requirepass` and then the password. Default: none.
+    /// Adds a word to the server's command line, such as `--requirepass` and then the password.
+    /// Default: none.
     pub fn arg(mut self, arg: impl Into<String>) -> Self {
         self.args.push(arg.into());
         self
@@ -59,7 +60,8 @@ impl RedisBuilder {
         self
     }
 
-    /// Starts this program, such as `valkey-server`. Default: `redis-server`, else `valkey-server`, else a container.
+    /// Starts this program, such as `valkey-server`. Default: `redis-server`, else `valkey-server`,
+    /// else a container.
     pub fn program(mut self, name: impl Into<String>) -> Self {
         self.program = Some(name.into());
         self
@@ -72,7 +74,8 @@ impl RedisBuilder {
         self
     }
 
-    /// Writes every change to disk before it is answered (append-only file, `appendfsync always`). Default: false.
+    /// Writes every change to disk before it is answered (append-only file, `appendfsync always`).
+    /// Default: false.
     pub fn persistent(mut self, persistent: bool) -> Self {
         self.persistent = persistent;
         self

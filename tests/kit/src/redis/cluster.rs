@@ -48,8 +48,8 @@ impl RedisCluster {
         cluster.with_shards(&SLOTS).await
     }
 
-    /// Starts three primaries that use TLS for their clients and for each other. `builder` must have
-    /// the certificates. [`RedisServer::command`] still uses a port without TLS.
+    /// Starts three primaries that use TLS for their clients and for each other. `builder` must
+    /// have the certificates. [`RedisServer::command`] still uses a port without TLS.
     ///
     /// # Errors
     ///
@@ -148,7 +148,8 @@ impl RedisCluster {
         Ok(replica)
     }
 
-    /// Moves `slot` with its `keys` from shard number `from` to shard number `to`, as a resharding does.
+    /// Moves `slot` with its `keys` from shard number `from` to shard number `to`, as a resharding
+    /// does.
     pub async fn move_slot(&self, slot: u16, keys: &[&str], from: usize, to: usize) {
         self.begin_move(slot, keys, from, to).await;
         let target_id = run(&self.shards[to], "CLUSTER MYID").await;
@@ -157,7 +158,8 @@ impl RedisCluster {
         }
     }
 
-    /// The same without the last step. The slot stays on the move, as after an interrupted resharding.
+    /// The same without the last step. The slot stays on the move, as after an interrupted
+    /// resharding.
     pub async fn begin_move(&self, slot: u16, keys: &[&str], from: usize, to: usize) {
         let (source, target) = (&self.shards[from], &self.shards[to]);
         let source_id = run(source, "CLUSTER MYID").await;

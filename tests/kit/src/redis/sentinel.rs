@@ -99,13 +99,15 @@ impl Sentinel {
         }
     }
 
-    /// Asks for a failover of `locks`. False if the Sentinel refuses, as it does until it has met a replica.
+    /// Asks for a failover of `locks`. False if the Sentinel refuses, as it does until it has met a
+    /// replica.
     pub async fn begins_failover(&self) -> bool {
         let response = self.command("SENTINEL FAILOVER locks").await;
         response.is_ok_and(|response| response == Reply::from("OK"))
     }
 
-    /// Whether the Sentinel leads a failover of `locks`. It names the new primary before the failover is over.
+    /// Whether the Sentinel leads a failover of `locks`. It names the new primary before the
+    /// failover is over.
     pub async fn leads_failover(&self) -> bool {
         let Ok(Reply::List(fields)) = self.command("SENTINEL MASTER locks").await else {
             return false;

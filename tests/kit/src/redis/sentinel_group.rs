@@ -23,7 +23,8 @@ pub struct SentinelGroup {
 }
 
 impl SentinelGroup {
-    /// Starts a primary and this many `replicas`. Returns when the Sentinels know all of them, and each other.
+    /// Starts a primary and this many `replicas`. Returns when the Sentinels know all of them, and
+    /// each other.
     ///
     /// # Errors
     ///
@@ -112,7 +113,8 @@ impl SentinelGroup {
         }
     }
 
-    /// Lets the first Sentinel replace the primary. Returns the number of the new primary when that Sentinel names it.
+    /// Lets the first Sentinel replace the primary. Returns the number of the new primary when that
+    /// Sentinel names it.
     ///
     /// # Panics
     ///
@@ -137,8 +139,8 @@ impl SentinelGroup {
         Ok(())
     }
 
-    /// Decides whether Sentinel number `sentinel` hears of failovers. It hears of them from the servers, and from the
-    /// other Sentinels.
+    /// Decides whether Sentinel number `sentinel` hears of failovers. It hears of them from the
+    /// servers, and from the other Sentinels.
     ///
     /// # Errors
     ///

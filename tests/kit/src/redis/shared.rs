@@ -10,8 +10,9 @@ use crate::redis::RedisServer;
 
 const VARIABLE: &str = "TEST_REDIS_URLS";
 
-/// The servers in `TEST_REDIS_URLS` (comma-separated) if there are at least `count`, else new ones. Named servers
-/// cannot be stopped and may have other keys. So a test uses its own names, and leaves other keys alone.
+/// The servers in `TEST_REDIS_URLS` (comma-separated) if there are at least `count`, else new ones.
+/// Named servers cannot be stopped and may have other keys. So a test uses its own names, and
+/// leaves other keys alone.
 ///
 /// # Errors
 ///

@@ -39,7 +39,8 @@ impl SqlBuilder {
         self
     }
 
-    /// Keeps the server's own defaults, such as MySQL's binary log. Default: settings that make it small.
+    /// Keeps the server's own defaults, such as MySQL's binary log. Default: settings that make it
+    /// small.
     pub fn own_defaults(mut self) -> Self {
         self.has_own_defaults = true;
         self

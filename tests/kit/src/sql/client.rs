@@ -1,4 +1,5 @@
-//! Runs single statements over new connections. Tests use it to read rows without the code under test.
+//! Runs single statements over new connections. Tests use it to read rows without the code under
+//! test.
 
 use std::io;
 use std::time::Duration;

@@ -18,7 +18,8 @@ pub(super) struct ClusterPorts {
 }
 
 impl SqlServer {
-    /// Starts the nodes of a Galera cluster, and returns when all are synced. Every node takes writes.
+    /// Starts the nodes of a Galera cluster, and returns when all are synced. Every node takes
+    /// writes.
     ///
     /// # Errors
     ///
@@ -29,7 +30,8 @@ impl SqlServer {
 }
 
 impl SqlBuilder {
-    /// Like [`SqlServer::galera`], with these settings. Addresses and the state transfer are those of the test.
+    /// Like [`SqlServer::galera`], with these settings. Addresses and the state transfer are those
+    /// of the test.
     ///
     /// The first node has founded the cluster, so only the others can restart.
     ///

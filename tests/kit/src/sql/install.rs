@@ -11,8 +11,8 @@ use crate::folder::Folder;
 use crate::port::Port;
 use crate::program;
 
-/// Runs at every start, before the server listens. Root connects over TCP without a password. The server listens on the
-/// loopback address only, and ends with the test.
+/// Runs at every start, before the server listens. Root connects over TCP without a password. The
+/// server listens on the loopback address only, and ends with the test.
 const AT_START: &str = "CREATE USER IF NOT EXISTS 'root'@'127.0.0.1';
 GRANT ALL ON *.* TO 'root'@'127.0.0.1' WITH GRANT OPTION;
 CREATE DATABASE IF NOT EXISTS test;
@@ -28,7 +28,8 @@ pub(crate) enum Installation {
 }
 
 impl Installation {
-    /// The first installed server. MariaDB comes first, because it starts faster and needs less memory.
+    /// The first installed server. MariaDB comes first, because it starts faster and needs less
+    /// memory.
     pub(crate) fn find() -> Option<Self> {
         let install = program::find(&["mariadb-install-db", "mysql_install_db"]);
         match (
@@ -52,8 +53,8 @@ impl Installation {
         }
     }
 
-    /// Creates a new data folder in `folder`. This function owns the folder, so that it remains even if the caller is
-    /// cancelled.
+    /// Creates a new data folder in `folder`. This function owns the folder, so that it remains
+    /// even if the caller is cancelled.
     pub(crate) async fn prepare(&self, folder: Folder) -> Result<Folder, StartError> {
         let this = self.clone();
         let work = move || this.prepare_now(folder.path()).map(|()| folder);
@@ -82,8 +83,9 @@ impl Installation {
             .map_err(failed())
     }
 
-    /// Returns the path of the template data folder. Tests copy the template, because creating system tables takes
-    /// seconds. Each server binary has its own template, beside the test program.
+    /// Returns the path of the template data folder. Tests copy the template, because creating
+    /// system tables takes seconds. Each server binary has its own template, beside the test
+    /// program.
     fn template(&self) -> io::Result<PathBuf> {
         let server = fs::metadata(self.server())?;
         Ok(std::env::current_exe()?.with_file_name(format!(
@@ -93,7 +95,8 @@ impl Installation {
         )))
     }
 
-    /// Creates the system tables. NOTE: after a change of the arguments, the template must get another name.
+    /// Creates the system tables. NOTE: after a change of the arguments, the template must get
+    /// another name.
     fn initialize(&self, folder: &Path) -> Result<(), StartError> {
         let mut command = match self {
             Self::MariaDb { install, .. } => {
@@ -113,8 +116,8 @@ impl Installation {
                 command
             }
         };
-        // At its start, a server removes old temporary tables. In a shared folder it would remove those of other
-        // servers.
+        // At its start, a server removes old temporary tables. In a shared folder it would remove
+        // those of other servers.
         command
             .arg(format!("--tmpdir={}", folder.display()))
             .env("TMPDIR", folder);
@@ -159,7 +162,8 @@ impl Installation {
     }
 }
 
-/// Copies a data folder. Leaves out the file with the UUID of a MySQL server, because a replica needs its own.
+/// Copies a data folder. Leaves out the file with the UUID of a MySQL server, because a replica
+/// needs its own.
 fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

@@ -1,5 +1,5 @@
-//! The delays of the proxy. A busy machine only adds time. So every attempt must meet a lower limit, and only the fastest
-//! attempt must meet an upper limit.
+//! The delays of the proxy. A busy machine only adds time. So every attempt must meet a lower
+//! limit, and only the fastest attempt must meet an upper limit.
 
 use std::time::{Duration, Instant};
 

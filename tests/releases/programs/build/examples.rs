@@ -28,7 +28,8 @@ pub(crate) fn modules(release: &Path, out: &Path) -> anyhow::Result<String> {
     Ok(code)
 }
 
-/// Copies the files beside `main`, so that their paths from `crate::` lead into `module`. Returns the copy of `main`.
+/// Copies the files beside `main`, so that their paths from `crate::` lead into `module`. Returns
+/// the copy of `main`.
 fn copy_package(main: &Path, module: &str, out: &Path) -> anyhow::Result<PathBuf> {
     let copy = out.join(module);
     fs::create_dir_all(&copy)?;

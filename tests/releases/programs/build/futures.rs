@@ -41,7 +41,8 @@ fn signature_with_future(line: &str) -> Option<&str> {
 }
 
 fn call(signature: &str, listing: &str) -> anyhow::Result<String> {
-    // The compiler infers the arguments of a type, such as those in `Call<'_, LockOrder>::with_expired`.
+    // The compiler infers the arguments of a type, such as those in `Call<'_,
+    // LockOrder>::with_expired`.
     let mut signature = signature.to_owned();
     if let Some((start, end)) = signature.find('<').zip(signature.find("::"))
         && start < end

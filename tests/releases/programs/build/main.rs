@@ -20,7 +20,8 @@ fn main() -> anyhow::Result<()> {
     let mut futures = String::new();
     for name in ["redlock", "stock"] {
         let mut listing = fs::read_to_string(watched(root.join(name).join("public-api.txt")))?;
-        // The present listing lacks hidden items. That of a release with upgrade steps has items that are gone.
+        // The present listing lacks hidden items. That of a release with upgrade steps has items
+        // that are gone.
         for release in &releases {
             if !release.join("upgrade-steps.txt").exists() {
                 listing += &fs::read_to_string(release.join(format!("{name}-api.txt")))?;

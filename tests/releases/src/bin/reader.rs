@@ -1,7 +1,7 @@
 //! Holds a shared lock until its standard input ends: `reader NAME URL…`.
 //!
-//! The command `redlock` takes no shared locks. So this file is also built against each release that
-//! has them, and may use only what the first of those offers.
+//! The command `redlock` takes no shared locks. So this file is also built against each release
+//! that has them, and may use only what the first of those offers.
 
 use std::io::Read as _;
 use std::time::Duration;

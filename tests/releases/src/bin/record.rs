@@ -1,4 +1,5 @@
-//! Records a release: `record PROGRAMS FOLDER`. `cargo xtask record` builds the programs, and runs it.
+//! Records a release: `record PROGRAMS FOLDER`. `cargo xtask record` builds the programs, and runs
+//! it.
 
 use std::path::PathBuf;
 

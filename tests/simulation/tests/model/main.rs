@@ -1,10 +1,11 @@
-//! Model checking of the protocol: every order of events for a few clients and nodes, with the crate's own functions
-//! for tallies and tokens.
+//! Model checking of the protocol: every order of events for a few clients and nodes, with the
+//! crate's own functions for tallies and tokens.
 //!
-//! `model/state.rs` has the state, and `model/steps.rs` the possible steps. The network is worse than a real one: any
-//! request may be delayed, overtake others, or never arrive. In the untimed variant a key may disappear at any moment,
-//! in the timed one only when its lease is over. A model that cannot fail proves nothing. So the last tests remove one
-//! rule each, and expect a counterexample.
+//! `model/state.rs` has the state, and `model/steps.rs` the possible steps. The network is worse
+//! than a real one: any request may be delayed, overtake others, or never arrive. In the untimed
+//! variant a key may disappear at any moment, in the timed one only when its lease is over. A model
+//! that cannot fail proves nothing. So the last tests remove one rule each, and expect a
+//! counterexample.
 //!
 //! This model covers acquisitions. `model/renewal.rs` has a second model, for renewals and heals.
 #![allow(missing_docs, reason = "a test's name says what it shows")]

@@ -29,7 +29,8 @@ pub(crate) enum Flaw {
     NoWriteBack,
     /// Nodes record a token for any client, even if it does not hold the lock.
     RaisesUnheld,
-    /// A write-back also counts on nodes whose grant the client did not hear. They may have granted a larger token.
+    /// A write-back also counts on nodes whose grant the client did not hear. They may have granted
+    /// a larger token.
     RaisesUnheard,
     /// The validity counts from the last answer, instead of from before the first request.
     CountsFromAnswer,
@@ -58,7 +59,8 @@ pub(crate) struct Protocol<const C: usize> {
     pub(crate) readers: usize,
     /// Whether new readers wait behind waiting writers.
     pub(crate) marks: bool,
-    /// Whether nodes count tokens. Without tokens there are fewer states, and exclusion does not depend on them.
+    /// Whether nodes count tokens. Without tokens there are fewer states, and exclusion does not
+    /// depend on them.
     pub(crate) tokens: bool,
 }
 
@@ -125,7 +127,8 @@ pub(crate) struct Moment<const C: usize> {
     pub(crate) nodes: [Node<C>; NODES],
     /// Tokens of completed acquisitions, by writers and by readers, one bit each.
     pub(crate) completed: [u32; 2],
-    /// Whether a writer has the same token as another client. Readers that ask at the same time may share one.
+    /// Whether a writer has the same token as another client. Readers that ask at the same time
+    /// may share one.
     pub(crate) repeated: bool,
     /// Whether a token was not larger than one that was complete before its attempt started.
     pub(crate) disordered: bool,
@@ -336,8 +339,8 @@ impl<const C: usize> Moment<C> {
         })
     }
 
-    /// Combines equivalent states: the order of clients and nodes does not matter, and neither do the owners of
-    /// abandoned keys.
+    /// Combines equivalent states: the order of clients and nodes does not matter, and neither do
+    /// the owners of abandoned keys.
     pub(crate) fn nameless(mut self) -> Self {
         for node in 0..NODES {
             self.drop_idle_raises(node);

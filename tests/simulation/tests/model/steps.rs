@@ -1,7 +1,7 @@
 //! The possible steps of clients, nodes and the network.
 //!
-//! A release is not modelled as a message. After a client would send it, the key may disappear now, later, or never. A
-//! real release can do no more.
+//! A release is not modelled as a message. After a client would send it, the key may disappear now,
+//! later, or never. A real release can do no more.
 
 use redlock::protocol::{Outcome, Settlement, Tally, granted, quorum, raised};
 use stateright::{Model, Property};

@@ -76,7 +76,8 @@ impl Client<'_> {
         request.wait(wait)
     }
 
-    /// Acquires a lock, works for `hold` or until the lease is lost, and releases it in one of several ways.
+    /// Acquires a lock, works for `hold` or until the lease is lost, and releases it in one of
+    /// several ways.
     async fn hold(&mut self, keys: &'static [&'static str], request: LockRequest, hold: Duration) {
         let asked = self.record.asks(self.who.clone(), keys, self.reads);
         match request.await {

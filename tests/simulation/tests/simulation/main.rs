@@ -1,11 +1,11 @@
-//! Thousands of schedules with crashes, lost data, delays, lost messages and wrong clocks. They run the real lock
-//! manager with in-process nodes, on a paused clock. A seed decides everything.
+//! Thousands of schedules with crashes, lost data, delays, lost messages and wrong clocks. They run
+//! the real lock manager with in-process nodes, on a paused clock. A seed decides everything.
 //!
-//! `simulation/plan.rs` chooses the settings from a seed, `world.rs` runs them, `client.rs` uses locks, `faults.rs`
-//! injects faults, and `record.rs` has the events and the invariants. `mixed.rs` runs managers with different settings.
-//! `resting.rs` lets counters expire among clients with wrong clocks.
-//! `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks that outlast `max_ttl`.
-//! `tests/README.md` explains how to replay a seed.
+//! `simulation/plan.rs` chooses the settings from a seed, `world.rs` runs them, `client.rs` uses
+//! locks, `faults.rs` injects faults, and `record.rs` has the events and the invariants. `mixed.rs`
+//! runs managers with different settings. `resting.rs` lets counters expire among clients with
+//! wrong clocks. `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks
+//! that outlast `max_ttl`. `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
     clippy::unwrap_used,
@@ -93,7 +93,8 @@ fn lock_invariants_hold_in_the_fourth_quarter_of_the_simulation_seeds() {
     share(3);
 }
 
-/// Each manager has a random ttl and `max_ttl`. All nodes but one lose a lease that is still valid, and have wrong clocks.
+/// Each manager has a random ttl and `max_ttl`. All nodes but one lose a lease that is still valid,
+/// and have wrong clocks.
 #[test]
 fn managers_of_any_settings_never_hold_two_valid_leases() {
     let report = run_all(MIXED..MIXED + SHARE);
@@ -139,8 +140,8 @@ fn the_same_simulation_seed_gives_an_identical_history() {
     }
 }
 
-/// No normal test. It runs the seeds in `SIMULATION_SEEDS` (`7` or `0..2000`) with the bug in `SIMULATION_BUG`, if
-/// there is one. For a single seed it prints all events.
+/// No normal test. It runs the seeds in `SIMULATION_SEEDS` (`7` or `0..2000`) with the bug in
+/// `SIMULATION_BUG`, if there is one. For a single seed it prints all events.
 #[test]
 #[ignore = "runs what the environment names"]
 fn replay() {

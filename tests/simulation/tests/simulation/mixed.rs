@@ -20,7 +20,8 @@ const NEWCOMERS: usize = 3;
 /// Longer than the quarantine of any node.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// One manager holds a lease, and all nodes but the first restart. The other managers ask for the lock until the lease ends.
+/// One manager holds a lease, and all nodes but the first restart. The other managers ask for the
+/// lock until the lease ends.
 ///
 /// The first node stays up, because managers tell each other their `max_ttl` through the nodes.
 pub(crate) async fn world(plan: &Plan, record: &Record) {
@@ -62,7 +63,8 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
     nodes.iter().for_each(|node| record.count(node.counts()));
 }
 
-/// Restarts a node, usually empty. Its wall clock may be wrong, and may be set right after the start.
+/// Restarts a node, usually empty. Its wall clock may be wrong, and may be set right after the
+/// start.
 async fn restart(record: &Record, number: usize, node: &SimNode, mut rng: StdRng) {
     sleep(millis(rng.random_range(0..500))).await;
     node.stop();

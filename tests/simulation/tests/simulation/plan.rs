@@ -39,8 +39,8 @@ pub(crate) struct Plan {
     pub(crate) ttl: Duration,
     pub(crate) node_timeout: Duration,
     pub(crate) restart_guard: RestartGuard,
-    /// Whether restarted nodes may have lost their data. Then wall clocks agree, because tokens depend on them after
-    /// counters were lost.
+    /// Whether restarted nodes may have lost their data. Then wall clocks agree, because tokens
+    /// depend on them after counters were lost.
     pub(crate) amnesia: bool,
     pub(crate) kind: Kind,
     /// The time between faults.

@@ -1,6 +1,8 @@
-//! Names that rest for longer than their counters live, among clients whose clocks are hours ahead or behind.
+//! Names that rest for longer than their counters live, among clients whose clocks are hours ahead
+//! or behind.
 //!
-//! The nodes keep their data, and their clocks jump ahead. Tokens must grow, and those that are ahead must not spread.
+//! The nodes keep their data, and their clocks jump ahead. Tokens must grow, and those that are
+//! ahead must not spread.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -40,7 +42,8 @@ const AHEAD: [Names; 2] = [&["x"], &["x", "y"]];
 
 /// The time of day at the start of a world, in seconds.
 const START: u64 = 1_700_000_000;
-/// How far a plain token may be ahead of the fastest node: a client's lead of 5 s, the margin of 1 s, and ranges of tokens.
+/// How far a plain token may be ahead of the fastest node: a client's lead of 5 s, the margin of 1
+/// s, and ranges of tokens.
 const MOST_LEAD: Duration = Duration::from_secs(7);
 
 struct World<'a> {
@@ -80,7 +83,8 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
 }
 
 impl World<'_> {
-    /// Lets some of the managers use locks under faults. In many rounds, only slow clocks take part.
+    /// Lets some of the managers use locks under faults. In many rounds, only slow clocks take
+    /// part.
     async fn work(&self, managers: &[(Redlock, Duration)], round: u64) {
         let end = Instant::now() + self.plan.round;
         let part = |number: u64| self.plan.rng(10_000 * (round + 1) + number);

@@ -1,4 +1,5 @@
-//! Tasks that want any one of several names: under faults, and in calm worlds that must be busy and fair.
+//! Tasks that want any one of several names: under faults, and in calm worlds that must be busy and
+//! fair.
 
 use std::cell::Cell;
 use std::time::Duration;

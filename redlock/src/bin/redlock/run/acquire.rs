@@ -26,7 +26,8 @@ enum Obstacle {
     Nodes(Vec<Discriminant<Cause>>),
 }
 
-/// Acquires the lock, and explains a long wait. `None` if another client holds it and the command is to be skipped.
+/// Acquires the lock, and explains a long wait. `None` if another client holds it and the command
+/// is to be skipped.
 pub(crate) async fn acquire(
     redlock: &Redlock,
     target: &Target<'_>,
@@ -62,7 +63,8 @@ pub(crate) async fn acquire(
     Ok(guard)
 }
 
-/// Converts `error`. Of several names, the message then has the first held one, and the JSON has all held ones.
+/// Converts `error`. Of several names, the message then has the first held one, and the JSON has
+/// all held ones.
 async fn failure(redlock: &Redlock, target: &Target<'_>, mut error: LockError) -> Failure {
     let reason = match &mut error {
         LockError::TimedOut { last, .. } => &mut **last,
@@ -154,8 +156,8 @@ fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
     request.hold_at_least(options.at_least)
 }
 
-/// Acquires the lock unless another client holds it. Waits for nodes, but not for the holder: a short command would
-/// then run again on each host.
+/// Acquires the lock unless another client holds it. Waits for nodes, but not for the holder: a
+/// short command would then run again on each host.
 async fn acquire_unless_held(
     redlock: &Redlock,
     target: &Target<'_>,

@@ -40,7 +40,8 @@ pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> n
     }
 }
 
-/// Fails if [`start`] is sure to fail, because the program or its interpreter is missing or not executable.
+/// Fails if [`start`] is sure to fail, because the program or its interpreter is missing or not
+/// executable.
 pub(crate) fn check(command: &[OsString]) -> Result<(), Failure> {
     let program = command.first().cloned().unwrap_or_default();
     let mut error = Errno::ENOENT;
@@ -56,8 +57,8 @@ pub(crate) fn check(command: &[OsString]) -> Result<(), Failure> {
     Err(start_failure(&program, &error.into()))
 }
 
-/// Fails for a script that begins like `#!/usr/bin/env python3`, if that program is not in `PATH`. The system would start
-/// `env`, but the job would not run.
+/// Fails for a script that begins like `#!/usr/bin/env python3`, if that program is not in `PATH`.
+/// The system would start `env`, but the job would not run.
 fn check_behind_env(script: &Path) -> Result<(), Failure> {
     let line = whole_first_line(script).unwrap_or_default();
     let words: Vec<_> = interpreter_words(&line).collect();

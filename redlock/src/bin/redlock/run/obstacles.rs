@@ -13,7 +13,8 @@ pub(crate) const RESOURCE: &str = "REDLOCK_RESOURCE";
 /// The variable with the names of the runs around that one.
 pub(crate) const OUTER: &str = "REDLOCK_OUTER_RESOURCE";
 
-/// Returns the names that outer runs have locked, one on each line. `None` if this run is not nested.
+/// Returns the names that outer runs have locked, one on each line. `None` if this run is not
+/// nested.
 pub(crate) fn outer_names() -> Option<String> {
     let nearest = env::var(RESOURCE).ok()?;
     Some(match env::var(OUTER) {
@@ -43,7 +44,8 @@ pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &Target<'_>, ou
     ));
 }
 
-/// Returns the names that have kept `target` out. Of several names, these are the ones that are held now. Empty for slots.
+/// Returns the names that have kept `target` out. Of several names, these are the ones that are
+/// held now. Empty for slots.
 pub(crate) async fn held(redlock: &Redlock, target: &Target<'_>) -> Vec<String> {
     match &target.choices()[..] {
         _ if matches!(target, Target::Slots { .. }) => Vec::new(),

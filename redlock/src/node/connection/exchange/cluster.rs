@@ -18,7 +18,8 @@ use crate::node::connection::{CallError, Pending, Session};
 pub(super) const CALL_LIMIT: Duration = Duration::from_secs(3);
 
 impl<S: Session + 'static> Exchange<'_, S> {
-    /// Adds `first` and up to `most` other ready requests to their lanes, and sends a call in each idle lane.
+    /// Adds `first` and up to `most` other ready requests to their lanes, and sends a call in each
+    /// idle lane.
     pub(super) fn send_in_lanes(&mut self, first: Option<Pending>, most: usize) {
         let others = std::iter::from_fn(|| self.inbox.ready()).take(most);
         let ready: Vec<_> = first.into_iter().chain(others).collect();

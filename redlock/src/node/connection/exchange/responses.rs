@@ -1,4 +1,5 @@
-//! The part of an exchange that gives responses to their callers, or keeps the requests to send them again.
+//! The part of an exchange that gives responses to their callers, or keeps the requests to send
+//! them again.
 
 use std::time::Duration;
 
@@ -11,8 +12,8 @@ use crate::node::connection::calls::OpenCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::{Reply, Request, Role};
 
-/// The least time between two checks of the floor's keys that rejected lone requests cause. A check holds up the connection, and
-/// usually the request's own name is forbidden.
+/// The least time between two checks of the floor's keys that rejected lone requests cause. A check
+/// holds up the connection, and usually the request's own name is forbidden.
 const FLOOR_CHECK_PAUSE: Duration = Duration::from_secs(1);
 
 impl<S: Session + 'static> Exchange<'_, S> {
@@ -60,9 +61,10 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 return Err(error);
             }
             _ if self.replay.has_requests() && !planted("overtaking-call-counts") => {
-                // This call has overtaken an earlier one, which did not run and will be sent again. So drop the response, and
-                // send these requests again behind it, as after a closed connection. Otherwise an acquire could run after its
-                // own release, or an old release could delete a new key.
+                // This call has overtaken an earlier one, which did not run and will be sent again.
+                // So drop the response, and send these requests again behind it, as after a closed
+                // connection. Otherwise an acquire could run after its own release, or an old
+                // release could delete a new key.
                 let again = |pending: Pending| pending.again(&self.state.backlog);
                 self.replay.add(call.requests.into_iter().flat_map(again));
                 return Ok(());
@@ -82,8 +84,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
         outcome
     }
 
-    /// Whether the server may have rejected a request because of other keys in its call: another request's keys, or the
-    /// floor's keys. An operator can forbid the floor's keys while the connection is open.
+    /// Whether the server may have rejected a request because of other keys in its call: another
+    /// request's keys, or the floor's keys. An operator can forbid the floor's keys while the
+    /// connection is open.
     fn has_other_keys(&self, requests: &[Pending]) -> bool {
         match requests {
             [] => false,
@@ -97,8 +100,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
     }
 
-    /// Sends each of `requests` again, in a call of its own. The server has rejected their call before it ran, because one
-    /// key is forbidden or in another slot. The replay keeps the order, and first tries the keys of the floor again.
+    /// Sends each of `requests` again, in a call of its own. The server has rejected their call
+    /// before it ran, because one key is forbidden or in another slot. The replay keeps the order,
+    /// and first tries the keys of the floor again.
     fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
         let mut known = self.state.known.lock();
         // Learn from the error that the server has hash slots, because a sharded database behind
@@ -115,8 +119,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
         self.replay.add(requests);
     }
 
-    /// Handles the failure of one request. Only a replica ends the connection, because a new one may
-    /// lead to the new primary.
+    /// Handles the failure of one request. Only a replica ends the connection, because a new one
+    /// may lead to the new primary.
     fn rejected(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
         let release = pending.fail(&error).filter(|_| !error.is_lasting());
         if *error.cause() == Cause::Replica {
@@ -141,8 +145,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
             reply @ Reply::NotHeld if is_release && pending.is_retry() => {
                 *reply = Reply::Released { listeners: 0 }
             }
-            // A retried acquire finds its own key if the server has rejected the release before it. Report an error, because
-            // after `Held` the caller would not release the key.
+            // A retried acquire finds its own key if the server has rejected the release before it.
+            // Report an error, because after `Held` the caller would not release the key.
             Reply::Held { value, .. } if pending.is_retry() && pending.has_value(value) => {
                 let detail = "the server has rejected the clean-up of an earlier try";
                 pending.respond(Err(NodeError::new(Cause::NotReady, detail)));

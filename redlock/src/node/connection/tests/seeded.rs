@@ -1,6 +1,8 @@
-//! Callers lock, release and set marks, while each call gets a random fate. A seed decides everything.
+//! Callers lock, release and set marks, while each call gets a random fate. A seed decides
+//! everything.
 //!
-//! The invariants are those at the head of [`connection`](crate::node::connection). `TEST_SEED` runs a single seed.
+//! The invariants are those at the head of [`connection`](crate::node::connection). `TEST_SEED`
+//! runs a single seed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -93,7 +95,8 @@ impl World {
         *choices.choose(&mut *self.rng.lock()).unwrap()
     }
 
-    /// Waits for a random time. Some times are near the pause before a rejected release is sent again.
+    /// Waits for a random time. Some times are near the pause before a rejected release is sent
+    /// again.
     async fn pause(&self) {
         let millis = self.any(&[0, 0, 0, 1, 3, 8, 95, 100, 105, 250]);
         if millis > 0 {
@@ -130,7 +133,8 @@ impl World {
         Err(format!("{what} is deleted: {}", claim.value()))
     }
 
-    /// Takes locks as an attempt does. It sends a release unless the response shows that it has set no key.
+    /// Takes locks as an attempt does. It sends a release unless the response shows that it has set
+    /// no key.
     async fn locker(&self, name: &str) -> Verdict {
         for number in 0..8 {
             let key = self.any(&["{a}1", "{a}1", "{a}1", "{a}2", "{b}1", "{b}1", FORBIDDEN]);

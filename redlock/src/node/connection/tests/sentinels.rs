@@ -31,7 +31,8 @@ fn now() -> Moment {
 }
 
 impl Scene {
-    /// Returns a connection that holds the key `held` on an old primary. The restart guard lasts 11 s.
+    /// Returns a connection that holds the key `held` on an old primary. The restart guard lasts 11
+    /// s.
     async fn new() -> Self {
         let (server, connection) = Server::new().connect();
         connection.join(&peers(10 * SECOND, SECOND, RestartGuard::MaxTtl));
@@ -45,7 +46,8 @@ impl Scene {
         scene
     }
 
-    /// Ends the present connection. The next one leads to `address`, which the Sentinels have named for `age`.
+    /// Ends the present connection. The next one leads to `address`, which the Sentinels have named
+    /// for `age`.
     fn name(&mut self, address: &str, age: Duration) {
         let (sender, standing) = watch::channel(Standing {
             confirmed_until: Some(now().after(OLD)),
@@ -60,7 +62,8 @@ impl Scene {
         former.send_modify(|it| it.successor = Some(address.to_owned()));
     }
 
-    /// Lets the last confirmation run out, and asks for a lock. Returns the response, which has not come within a minute.
+    /// Lets the last confirmation run out, and asks for a lock. Returns the response, which has not
+    /// come within a minute.
     async fn unconfirmed_grant(&self) -> impl Future<Output = Response> + use<> {
         self.standing
             .send_modify(|it| it.confirmed_until = Some(now()));

@@ -31,7 +31,8 @@ pub(super) enum Fate {
     ClosedAfter,
     /// No response comes. A server has not run the call.
     Lost,
-    /// No response comes, but the call runs. On a cluster it runs only after the client has given up.
+    /// No response comes, but the call runs. On a cluster it runs only after the client has given
+    /// up.
     Silent,
 }
 
@@ -54,7 +55,8 @@ pub(super) struct Server {
     pub(super) delay: Box<dyn FnMut() -> Duration + Send>,
     /// The value of each key.
     pub(super) keys: BTreeMap<String, String>,
-    /// The values of the calls that a cluster runs after the client has given up. No client can keep their order.
+    /// The values of the calls that a cluster runs after the client has given up. No client can
+    /// keep their order.
     pub(super) late: BTreeSet<String>,
     /// Until a cluster has run its late calls, no spare connection can read a key.
     pub(super) hangs_until: Instant,

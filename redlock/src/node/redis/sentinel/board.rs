@@ -13,7 +13,8 @@ use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url::sentinel::SentinelUrl;
 
-/// How often each Sentinel is asked. A confirmation lasts twice as long, so the next one usually arrives in time.
+/// How often each Sentinel is asked. A confirmation lasts twice as long, so the next one usually
+/// arrives in time.
 pub(super) const INTERVAL: Duration = Duration::from_millis(500);
 
 /// What the tasks and the connections of one node share.

@@ -1,8 +1,8 @@
 //! Chooses the server of a new connection.
 //!
-//! The client connects to each server that a Sentinel names, and checks its role. It then asks the Sentinels again, and
-//! counts only those votes. The Sentinels close all connections to a server whose role they change. So the votes
-//! are right for as long as the connection is open.
+//! The client connects to each server that a Sentinel names, and checks its role. It then asks the
+//! Sentinels again, and counts only those votes. The Sentinels close all connections to a server
+//! whose role they change. So the votes are right for as long as the connection is open.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ use crate::node::redis::hosts::{Address, Failure, combined};
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
 
-/// How long the client waits after a majority for votes that could shorten the restart guard, and for connections that could
-/// show a further address of the primary.
+/// How long the client waits after a majority for votes that could shorten the restart guard, and
+/// for connections that could show a further address of the primary.
 const STRAGGLERS: Duration = Duration::from_millis(250);
 
 /// The chosen server.
@@ -149,7 +149,8 @@ impl Discovery<'_> {
         let has_waited = self.patience.is_over(now);
         let errors = || reports.iter().flatten().filter_map(|it| it.as_ref().err());
         if tally.votes().is_empty() {
-            // A silent Sentinel may only be slow, so wait for it unless another one has rejected the client for good.
+            // A silent Sentinel may only be slow, so wait for it unless another one has rejected
+            // the client for good.
             let failed = errors().filter(|it| *it.cause() != Cause::Timeout).count();
             let is_hopeless =
                 failed == reports.len() || has_waited && errors().any(NodeError::is_lasting);
@@ -175,7 +176,8 @@ impl Discovery<'_> {
         self.first_primary(&self.newest(&tally), &tally, now)
     }
 
-    /// Returns the numbers of the candidates with the highest epoch. A replica counts only if all candidates are replicas.
+    /// Returns the numbers of the candidates with the highest epoch. A replica counts only if all
+    /// candidates are replicas.
     fn newest(&self, tally: &Tally<'_>) -> Vec<usize> {
         let rank = |number: usize| {
             let candidate = &self.candidates[number];
@@ -193,7 +195,8 @@ impl Discovery<'_> {
         all().filter(|it| Some(rank(*it)) == highest).collect()
     }
 
-    /// Returns the first of the `chosen` candidates that is connected, or an error if all of them have failed.
+    /// Returns the first of the `chosen` candidates that is connected, or an error if all of them
+    /// have failed.
     fn first_primary(
         &mut self,
         chosen: &[usize],

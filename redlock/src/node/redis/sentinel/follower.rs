@@ -75,7 +75,8 @@ impl Follower {
                 standing.agreed_at = Some(now);
             }
         } else if self.awaits_agreement {
-            // The Sentinels were divided when the client connected. Another connection helps only if they agree now.
+            // The Sentinels were divided when the client connected. Another connection helps only
+            // if they agree now.
             standing.successor = tally.winner().map(ToString::to_string);
         } else {
             let other = tally.majority_against(&choice.addresses);
@@ -84,8 +85,8 @@ impl Follower {
         standing.is_disputed = confirmed_at.is_none() && tally.disputes(&choice.addresses);
         let goes_on_alone = choice.patience.is_over(now) && standing.successor.is_none();
         if goes_on_alone {
-            // Without a majority, responses count unconfirmed. But that ends with a pause of the client, during which the
-            // Sentinels may have switched.
+            // Without a majority, responses count unconfirmed. But that ends with a pause of the
+            // client, during which the Sentinels may have switched.
             standing.confirmed_until = Some(now.after(LONGEST_GAP));
         }
         warnings::update(&self.board, reports, &choice.addresses, goes_on_alone);

@@ -11,7 +11,8 @@ pub(super) const LONGEST_GAP: Duration = Duration::from_millis(400);
 /// How long a client waits for a majority.
 const LENGTH: Duration = Duration::from_secs(1);
 
-/// The wait for a majority. It begins anew after a pause of the client, because the Sentinels have had no chance then.
+/// The wait for a majority. It begins anew after a pause of the client, because the Sentinels have
+/// had no chance then.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Patience {
     since: Moment,

@@ -18,9 +18,11 @@ use crate::node::redis::hosts::Address;
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
 
-/// The time limit for connecting, unless the node timeout is longer. It allows for a second look-up of the host name.
+/// The time limit for connecting, unless the node timeout is longer. It allows for a second look-up
+/// of the host name.
 const CONNECT: Duration = Duration::from_secs(10);
-/// After this time without a response, or the node timeout if that is longer, the connection is replaced.
+/// After this time without a response, or the node timeout if that is longer, the connection is
+/// replaced.
 const SILENCE: Duration = Duration::from_secs(2);
 /// After this time without a response, a spare connection may ask too.
 const LATE: Duration = Duration::from_millis(250);
@@ -82,7 +84,8 @@ struct Sentinel<'a> {
 }
 
 impl Sentinel<'_> {
-    /// Returns the present vote. If it names another server than the last one, its details are new too.
+    /// Returns the present vote. If it names another server than the last one, its details are new
+    /// too.
     async fn vote(&mut self, question: Question) -> Result<Vote, NodeError> {
         let last = self.last.take();
         let mut vote = self.ask_or_reconnect(question).await?;
@@ -100,10 +103,11 @@ impl Sentinel<'_> {
         Ok(vote)
     }
 
-    /// Asks over a new connection, beside a question that is late. The network may have dropped the old connection.
+    /// Asks over a new connection, beside a question that is late. The network may have dropped the
+    /// old connection.
     ///
-    /// Only an attempt to connect to the primary is worth that. Each further attempt replaces the new connection, which may
-    /// have begun during an outage that is over.
+    /// Only an attempt to connect to the primary is worth that. Each further attempt replaces the
+    /// new connection, which may have begun during an outage that is over.
     async fn vote_as_spare(
         &mut self,
         connecting: &mut watch::Receiver<()>,
@@ -170,7 +174,8 @@ async fn ask(
 ) -> Result<Vote, NodeError> {
     let command = |name| redis::cmd("SENTINEL").arg(name).arg(service).clone();
     let asked_at = Clock::System.now();
-    // Ask for the details first. If the Sentinel switches between the two commands, the old address must not get the new epoch.
+    // Ask for the details first. If the Sentinel switches between the two commands, the old address
+    // must not get the new epoch.
     let details = (question == Question::Details).then(|| session.query(command("MASTER")));
     let address = session.query(command("GET-MASTER-ADDR-BY-NAME"));
     let (details, address) = join(OptionFuture::from(details), address).await;
@@ -211,7 +216,8 @@ fn details_of(address: &Address, response: Value) -> Option<Details> {
     let number = |name: &str| fields.get(name)?.parse::<i64>().ok();
     // The time is negative if the Sentinel's clock was set back.
     let age = u64::try_from(number("role-reported-time")?).unwrap_or_default();
-    // The leader of a failover still describes the old primary here, until all replicas follow the new one.
+    // The leader of a failover still describes the old primary here, until all replicas follow the
+    // new one.
     let is_about_address =
         fields.get("ip") == Some(&address.host) && number("port") == Some(address.port.into());
     let count = |name| {

@@ -38,7 +38,8 @@ impl<'a> Tally<'a> {
         votes.filter(|vote| server.contains(&vote.address))
     }
 
-    /// Returns the latest moment after which a majority was asked, and has named `server`. `None` if no majority names it.
+    /// Returns the latest moment after which a majority was asked, and has named `server`. `None`
+    /// if no majority names it.
     pub(super) fn confirmed_at(&self, server: &[Address]) -> Option<Moment> {
         let times = descending(self.naming(server).map(|vote| vote.asked_at));
         times.get(self.majority - 1).copied()
@@ -50,7 +51,8 @@ impl<'a> Tally<'a> {
         addresses.find(|address| self.confirmed_at(std::slice::from_ref(address)).is_some())
     }
 
-    /// Returns an address outside `server`, if a majority names such addresses. They may all lead to one server.
+    /// Returns an address outside `server`, if a majority names such addresses. They may all lead
+    /// to one server.
     pub(super) fn majority_against(&self, server: &[Address]) -> Option<&'a Address> {
         let addresses = self.votes.iter().map(|vote| &vote.address);
         addresses
@@ -63,10 +65,12 @@ impl<'a> Tally<'a> {
         self.naming(server).count() < self.votes.len()
     }
 
-    /// Returns for how long a majority has named `server`. If fewer Sentinels tell their time, it is the shortest one.
+    /// Returns for how long a majority has named `server`. If fewer Sentinels tell their time, it
+    /// is the shortest one.
     ///
-    /// One Sentinel cannot raise the result. That matters if it has missed a failover, and the failover back. With all three
-    /// votes, one Sentinel that has restarted does not lower it either.
+    /// One Sentinel cannot raise the result. That matters if it has missed a failover, and the
+    /// failover back. With all three votes, one Sentinel that has restarted does not lower it
+    /// either.
     pub(super) fn age(&self, server: &[Address], now: Moment) -> Option<Duration> {
         let details = self.naming(server).filter_map(|vote| vote.details);
         let ages = descending(details.map(|it| it.age.saturating_add(now.since(it.received_at))));
@@ -97,7 +101,8 @@ mod tests {
         [Address { host, port }]
     }
 
-    /// Returns a vote for `port` with this `age`, whose question was sent `asked` seconds after `now`.
+    /// Returns a vote for `port` with this `age`, whose question was sent `asked` seconds after
+    /// `now`.
     fn vote(port: u16, age: u64, asked: u64, now: Moment) -> Report {
         let [address] = server(port);
         let details = Details {

@@ -12,7 +12,8 @@ const TWO: &str = "the URL has two Sentinels, so one failed Sentinel leaves no m
 const SHORT_GUARD: &str =
     "the restart guard is off or shorter than its default, so a failover can give two holders";
 
-/// Puts the present warnings on the board, and logs the new ones. The client uses the server with these `addresses`.
+/// Puts the present warnings on the board, and logs the new ones. The client uses the server with
+/// these `addresses`.
 pub(super) fn update(
     board: &Board,
     reports: &[Report],

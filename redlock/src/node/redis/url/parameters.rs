@@ -79,7 +79,8 @@ fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Resu
 struct Ignored {
     names: Vec<String>,
     has_unnamed: bool,
-    /// The names of all ignored parameters, in lower case. The warning chooses its advice by them, but does not show them.
+    /// The names of all ignored parameters, in lower case. The warning chooses its advice by them,
+    /// but does not show them.
     words: String,
     /// Whether the next parameter may be the rest of a secret with an `&`.
     may_be_in_secret: bool,

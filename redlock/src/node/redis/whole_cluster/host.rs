@@ -1,4 +1,5 @@
-//! The connection to one server of a cluster. It is opened at its first use, and again after it has ended.
+//! The connection to one server of a cluster. It is opened at its first use, and again after it has
+//! ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -137,7 +138,8 @@ async fn open(info: &ConnectionInfo, dialer: &Dialer) -> RedisResult<Link> {
     let mut link = dialer
         .connect(info, session::config(), &Progress::new())
         .await?;
-    // A frozen host accepts connections, so wait for a response. A rejection of the command is one too.
+    // A frozen host accepts connections, so wait for a response. A rejection of the command is one
+    // too.
     link.connection
         .send_packed_command(&redis::cmd("PING"))
         .await?;

@@ -14,7 +14,8 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    /// Reads the `response` of the server at `sender`. `None` if it names no primary, as after `CLUSTER RESET`.
+    /// Reads the `response` of the server at `sender`. `None` if it names no primary, as after
+    /// `CLUSTER RESET`.
     pub(super) fn parse(response: &Value, sender: &Address) -> Option<Self> {
         let mut slots = Self {
             members: Vec::new(),
@@ -75,7 +76,8 @@ fn server(description: &Value, sender: &Address) -> Option<Address> {
     announced(&host.unwrap_or_default(), port, sender)
 }
 
-/// Returns the address that `sender` means by `host` and `port`. Without a host it means its own, and `?` is an unknown one.
+/// Returns the address that `sender` means by `host` and `port`. Without a host it means its own,
+/// and `?` is an unknown one.
 pub(super) fn announced(host: &str, port: u16, sender: &Address) -> Option<Address> {
     let host = match host.trim_matches(['[', ']']) {
         "?" => return None,

@@ -1,4 +1,5 @@
-//! A cluster that shrinks, has a frozen or paused host, or announces addresses that the client cannot reach.
+//! A cluster that shrinks, has a frozen or paused host, or announces addresses that the client
+//! cannot reach.
 
 use redlock::{RedisNode, Redlock};
 use testkit::{Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
@@ -8,7 +9,8 @@ use crate::support::cli::{assert_status, stderr, stdout};
 use crate::support::users::against;
 use crate::support::{SECOND, command, renewed, unguarded};
 
-/// Gives the slot of `c` to the last shard, and removes its shard as `redis-cli --cluster del-node` does.
+/// Gives the slot of `c` to the last shard, and removes its shard as `redis-cli --cluster del-node`
+/// does.
 async fn remove_the_shard_of_c(cluster: &RedisCluster) {
     super::move_c_to_the_last_shard(cluster).await;
     let has_heard = async || {

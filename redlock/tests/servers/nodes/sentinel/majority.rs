@@ -1,4 +1,5 @@
-//! The client follows the majority of its Sentinels. The tests set the votes, and use independent servers as primaries.
+//! The client follows the majority of its Sentinels. The tests set the votes, and use independent
+//! servers as primaries.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,7 +22,8 @@ async fn two_servers() -> [RedisServer; 2] {
     RedisServer::fleet(2).await.unwrap().try_into().unwrap()
 }
 
-/// Returns a URL over which the first Sentinel responds before the others, and the proxies that delay those.
+/// Returns a URL over which the first Sentinel responds before the others, and the proxies that
+/// delay those.
 async fn first_is_fastest(sentinels: &[Sentinel; 3]) -> (String, [Proxy; 2]) {
     let [first, second, third] = sentinels.each_ref().map(Sentinel::addr);
     let slow = [Proxy::start(second).await, Proxy::start(third).await];
@@ -112,7 +114,8 @@ async fn one_restarted_sentinel_does_not_delay_a_new_process() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
     let (url, _proxies) = first_is_fastest(&sentinels).await;
-    // Wait out a longer guard, because uptimes are whole seconds, and the Sentinels have started one after another.
+    // Wait out a longer guard, because uptimes are whole seconds, and the Sentinels have started
+    // one after another.
     let builder = unguarded().nodes([&url]).ttl(SECOND).max_ttl(SECOND);
     let patient = builder.restart_guard(RestartGuard::For(5 * SECOND));
     drop(patient.build().unwrap().lock("warm-up").await.unwrap());

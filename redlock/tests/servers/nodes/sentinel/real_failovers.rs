@@ -15,7 +15,8 @@ async fn until_it_locks_on(redlock: &Redlock, server: &RedisServer) {
     .await;
 }
 
-/// Checks that new processes do not get `job` from the holder, until the node votes and shows that holder.
+/// Checks that new processes do not get `job` from the holder, until the node votes and shows that
+/// holder.
 async fn no_second_holder(url: &str, holder: &Guard) {
     eventually_within(90 * SECOND, async || {
         let error = guarded(url, 10 * SECOND).try_lock("job").await.unwrap_err();
@@ -81,7 +82,8 @@ async fn without_a_sentinel_majority_the_primary_with_the_highest_epoch_is_used(
     assert!(group.is_primary(0).await);
 }
 
-/// Until that replica has synced, the leader of the failover tells the address and the age of the old primary.
+/// Until that replica has synced, the leader of the failover tells the address and the age of the
+/// old primary.
 #[tokio::test]
 async fn a_failover_with_a_replica_that_syncs_slowly_gives_no_second_holder() {
     let group = SentinelGroup::start(2).await.unwrap();

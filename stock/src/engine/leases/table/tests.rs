@@ -1,4 +1,5 @@
-//! In any order of events, a record has one lease at a time, and each record that wants a lease gets one in the end.
+//! In any order of events, a record has one lease at a time, and each record that wants a lease
+//! gets one in the end.
 
 use std::collections::{HashMap, HashSet};
 
@@ -84,12 +85,14 @@ impl World {
             self.rng.random_range(0..10)
         };
         if chance == 0 {
-            // Simulate a failed request for a lease. The table then forgets the smallest fencing token that it needs
-            // for this record, so the test must forget it too: the next lease may have a smaller token.
+            // Simulate a failed request for a lease. The table then forgets the smallest fencing
+            // token that it needs for this record, so the test must forget it too: the next lease
+            // may have a smaller token.
             self.floors.remove(&wanted.key);
             return self.table.give_up(wanted.key);
         }
-        // Release the previous lease first, because it would block the new lease of the same record.
+        // Release the previous lease first, because it would block the new lease of the same
+        // record.
         if let Some(previous) = wanted.previous {
             let _ = previous.release().await;
         }

@@ -42,7 +42,8 @@ pub(super) enum Form {
 pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
     let text = folded(known);
     let mut texts = Vec::new();
-    // Add `12345` for the SKU `12.345`, because a spreadsheet may read the point or the comma as a thousands separator.
+    // Add `12345` for the SKU `12.345`, because a spreadsheet may read the point or the comma as a
+    // thousands separator.
     if let Some((whole, group)) = known.split_once(['.', ','])
         && is_digits(whole)
         && is_digits(group)
@@ -54,8 +55,8 @@ pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
         let digits = text.len();
         texts.push(format!("{:0<digits$}", &text[..KEPT_DIGITS]));
     }
-    // Saving a file in an encoding that lacks a character replaces the character with a placeholder. Add these
-    // spellings of the SKU too, such as `K?SE` for `KÄSE`.
+    // Saving a file in an encoding that lacks a character replaces the character with a
+    // placeholder. Add these spellings of the SKU too, such as `K?SE` for `KÄSE`.
     if !known.is_ascii() {
         for mark in ["?", "\u{FFFD}"] {
             let is_lost = |character: char| !character.is_ascii();
@@ -70,7 +71,8 @@ pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
     texts.into_iter().map(Form::Text).chain(date).collect()
 }
 
-/// The same text for SKUs that differ only in case, encoding, invisible characters, or the spelling of a number.
+/// The same text for SKUs that differ only in case, encoding, invisible characters, or the spelling
+/// of a number.
 pub(super) fn folded(sku: &str) -> String {
     let text = if sku.is_ascii() {
         sku.to_ascii_lowercase()
@@ -84,7 +86,8 @@ pub(super) fn folded(sku: &str) -> String {
     text.trim_start_matches('0').to_owned()
 }
 
-/// The date in a text like `01-Feb`, `2026-02-01` or `1.2.2026`, which a spreadsheet makes of `1-2` or `FEB1`.
+/// The date in a text like `01-Feb`, `2026-02-01` or `1.2.2026`, which a spreadsheet makes of `1-2`
+/// or `FEB1`.
 pub(super) fn form_of_date(sku: &str) -> Option<Date> {
     match parts_of_date(sku)?[..] {
         [first, second] if first.is_month || second.is_month => {
@@ -105,7 +108,8 @@ fn decoded_again(text: &str) -> Option<String> {
     })
 }
 
-/// The plain spelling of a number like `+90,750` or `12e3`. Plain digits stay as they are, however many.
+/// The plain spelling of a number like `+90,750` or `12e3`. Plain digits stay as they are, however
+/// many.
 fn as_number(text: &str) -> Option<String> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b"+-.,e".contains(&byte);
     if is_digits(text) || !text.bytes().all(is_part) {

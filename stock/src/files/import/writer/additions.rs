@@ -1,4 +1,5 @@
-//! Books the rows of a delivery. Each record has a request of its own, and many requests share a transaction.
+//! Books the rows of a delivery. Each record has a request of its own, and many requests share a
+//! transaction.
 
 use super::{ATTEMPTS, RETRY_DELAY, is_temporary, reject, select};
 use crate::domain::code::Code;
@@ -10,7 +11,8 @@ use crate::files::import::plan::{Outcome, Plan};
 use crate::files::read::columns::Columns;
 use crate::inventory::{Error, Inventory};
 
-/// Adds the units of each plan to its record, which must exist. Another import of the same delivery may be faster.
+/// Adds the units of each plan to its record, which must exist. Another import of the same delivery
+/// may be faster.
 pub(super) async fn add_all(
     inventory: &Inventory,
     columns: &Columns,
@@ -51,7 +53,8 @@ pub(super) async fn add_all(
                 Err(error) => return Err(error),
             }
         }
-        // A sale keeps some rows locked at each attempt. So only attempts without any progress count.
+        // A sale keeps some rows locked at each attempt. So only attempts without any progress
+        // count.
         failures += u32::from(open.len() == count);
         match last_error {
             Some(error) if failures == ATTEMPTS => return Err(error),

@@ -7,7 +7,8 @@ use crate::files::read::escape::INVISIBLE;
 pub(super) const SKUS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSES: &[&str] = &["warehouse", "warehouseid", "sourcecode", "location"];
 
-/// Other headers of warehouses, such as Zoho's. Such a column gets a warning, and is read only with `--column`.
+/// Other headers of warehouses, such as Zoho's. Such a column gets a warning, and is read only with
+/// `--column`.
 pub(super) const PLACES: &[&str] = &[
     "warehousename",
     "warehousecode",
@@ -32,7 +33,8 @@ pub(super) const LEVELS: &[&str] = &[
     "variantinventoryqty",
 ];
 
-/// The SKU of eBay and the quantity of Wix. They are read only if a row has none of the usual headers.
+/// The SKU of eBay and the quantity of Wix. They are read only if a row has none of the usual
+/// headers.
 pub(super) const FALLBACK_SKUS: &[&str] = &["customlabelsku"];
 pub(super) const FALLBACK_LEVELS: &[&str] = &["inventory"];
 
@@ -121,7 +123,8 @@ pub(super) fn may_have_units(header: &str) -> bool {
     AVAILABLE.contains(&header.as_str()) || OF_STORES.iter().any(|start| header.starts_with(start))
 }
 
-/// Whether WooCommerce adds this column when it meets the first product that needs it. Earlier rows lack the cell.
+/// Whether WooCommerce adds this column when it meets the first product that needs it. Earlier rows
+/// lack the cell.
 pub(super) fn is_added_on_demand(header: &str) -> bool {
     let mut words = header.split_whitespace();
     let first = words.next().unwrap_or_default().to_lowercase();

@@ -11,7 +11,8 @@ use crate::files::error::{argument, shown};
 const OFFERED: usize = 6;
 
 impl Columns {
-    /// The flag that gives a role to the column at this position. `None` if a shell would need escapes for it.
+    /// The flag that gives a role to the column at this position. `None` if a shell would need
+    /// escapes for it.
     pub(crate) fn flag(&self, role: Role, position: usize) -> Option<String> {
         let value = argument(&format!("{}={}", role.name(), self.headers[position]))?;
         Some(format!("--column {value}"))
@@ -23,8 +24,9 @@ impl Columns {
             let flag = self.flag(Role::Quantity, position)?;
             return Some(format!("read only the available units with {flag}"));
         }
-        // No header is known to mean "available units". The column that is read as the quantity may hold them, but only
-        // the user can tell. Suggest that column, unless its header is known to mean the total stock.
+        // No header is known to mean "available units". The column that is read as the quantity may
+        // hold them, but only the user can tell. Suggest that column, unless its header is known to
+        // mean the total stock.
         let is_known = [COUNTS, LEVELS, FALLBACK_LEVELS]
             .iter()
             .any(|headers| self.quantity_is_one_of(headers));

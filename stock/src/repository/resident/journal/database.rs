@@ -10,7 +10,8 @@ use crate::store::{Store, StoreError, Transaction};
 /// How often a transaction waits for its rows. Instances that start together want the same ones.
 const ATTEMPTS: u32 = 10;
 
-/// The records after the requests that the database has now, and the other requests with the reason.
+/// The records after the requests that the database has now, and the other requests with the
+/// reason.
 pub(super) type Written<'a> = (Vec<StockRecord>, Vec<(&'a Accepted, String)>);
 
 /// Writes the requests in one transaction, in their order.
@@ -85,9 +86,10 @@ async fn apply<'a>(
     }
     let mut writes = work.into_writes();
     if writes.rows.is_empty() {
-        // There is nothing to write, for example because another instance has already written these requests. Its
-        // commit may be visible but not yet on disk, and the caller is about to delete the requests from Redis. So
-        // rewrite one row unchanged: commits reach the disk in order, so this commit makes the earlier one durable too.
+        // There is nothing to write, for example because another instance has already written these
+        // requests. Its commit may be visible but not yet on disk, and the caller is about to
+        // delete the requests from Redis. So rewrite one row unchanged: commits reach the disk in
+        // order, so this commit makes the earlier one durable too.
         let unchanged = rows.first().map(|row| RowWrite::new(row, *row));
         writes.rows.extend(unchanged);
     }

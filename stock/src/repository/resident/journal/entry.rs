@@ -84,9 +84,9 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
             *versions.get_mut(stored.0)? += 1;
             let version = before[stored.0];
             let mut change = change(key, stored)?;
-            // A reset overwrites the stock with an absolute number, and this one has waited in the journal. The
-            // database row may have changed meanwhile, and the reset would undo that change. So require the version
-            // that the record had when Redis accepted the reset.
+            // A reset overwrites the stock with an absolute number, and this one has waited in the
+            // journal. The database row may have changed meanwhile, and the reset would undo that
+            // change. So require the version that the record had when Redis accepted the reset.
             change.version = (change.operation == Operation::Reset).then_some(version);
             changes.push(change);
         }

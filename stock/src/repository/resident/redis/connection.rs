@@ -1,8 +1,8 @@
 //! The connection to the Redis of resident records.
 //!
-//! A server is known by its `run_id`, which a restart changes. A broken connection is replaced by a new one. Commands
-//! that were sent on the old one may still arrive, so the server is told to end it before the new one is used. From then
-//! on a later response can be relied on.
+//! A server is known by its `run_id`, which a restart changes. A broken connection is replaced by a
+//! new one. Commands that were sent on the old one may still arrive, so the server is told to end
+//! it before the new one is used. From then on a later response can be relied on.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -106,9 +106,10 @@ impl Connector {
         if broken.is_none_or(|broken| broken.run_id != run_id) {
             warn_of_failovers(&info, broken);
         }
-        // This connection replaces a broken one, whose last commands may still be on their way. Kill the broken
-        // connection on the server, so that they cannot run after newer commands. A different `run_id` means a
-        // restarted or different server, which does not have that connection.
+        // This connection replaces a broken one, whose last commands may still be on their way.
+        // Kill the broken connection on the server, so that they cannot run after newer commands. A
+        // different `run_id` means a restarted or different server, which does not have that
+        // connection.
         if let Some(broken) = broken.filter(|broken| broken.run_id == run_id) {
             let mut kill = redis::cmd("CLIENT");
             kill.arg("KILL").arg("ID").arg(broken.number);
@@ -132,16 +133,19 @@ impl Connector {
 }
 
 impl Connection {
-    /// Has the connection replaced if the error says that it is broken, or that the server has become a replica.
+    /// Has the connection replaced if the error says that it is broken, or that the server has
+    /// become a replica.
     pub(super) fn report(&self, error: &RedisError) {
-        // Search the whole text for READONLY, because Redis 6 puts that code in the middle of a script's error.
+        // Search the whole text for READONLY, because Redis 6 puts that code in the middle of a
+        // script's error.
         if error.is_io_error() || error.to_string().to_ascii_uppercase().contains("READONLY") {
             self.link.end.cancel();
         }
     }
 }
 
-/// Warns of a server that is new to this instance, if it may lack accepted orders now or after a failover.
+/// Warns of a server that is new to this instance, if it may lack accepted orders now or after a
+/// failover.
 fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
     if previous.is_some() {
         tracing::warn!(

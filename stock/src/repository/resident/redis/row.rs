@@ -10,7 +10,8 @@ use crate::redis::record;
 /// The `run_id` of a record that is being released.
 pub(super) const LEAVING: &str = "leaving";
 
-/// The fields that a hash has before those of the record, in the order in which `take` returns them.
+/// The fields that a hash has before those of the record, in the order in which `take` returns
+/// them.
 pub(super) const EXTRA: [&str; 3] = ["run_id", "epoch", "pending"];
 
 /// The state of a record in Redis.
@@ -34,9 +35,9 @@ impl CachedRow {
         };
         let number = |value| redis::from_redis_value_ref(value).ok();
         let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
-        // The field `pending` counts the units that were ordered in Redis but are not yet in the database. The first
-        // version of this crate did not store it. Let a record without the field take no orders, so that the next order
-        // loads it from the database again.
+        // The field `pending` counts the units that were ordered in Redis but are not yet in the
+        // database. The first version of this crate did not store it. Let a record without the
+        // field take no orders, so that the next order loads it from the database again.
         let counts_pending = *pending != Value::Nil;
         Self {
             epoch: number(epoch),
@@ -47,13 +48,14 @@ impl CachedRow {
         }
     }
 
-    /// The record as callers see it: pending units are locked. The version is the one that was written last.
+    /// The record as callers see it: pending units are locked. The version is the one that was
+    /// written last.
     pub(crate) fn promised(&self) -> Option<StockRecord> {
         let record = self.record?;
         let levels = record.levels;
-        // Show the pending units, which were ordered in Redis, as locked. They can exceed the available units for a
-        // moment, if Redis gets a database row that already includes these orders before it lowers `pending`. So move
-        // at most the available units.
+        // Show the pending units, which were ordered in Redis, as locked. They can exceed the
+        // available units for a moment, if Redis gets a database row that already includes these
+        // orders before it lowers `pending`. So move at most the available units.
         let taken = self.pending.min(levels.available());
         let levels = StockLevels::new(
             levels.available() - taken,

@@ -17,7 +17,8 @@ static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("../
 #[derive(Debug)]
 pub(crate) struct NewOrder {
     pub(crate) id: RequestId,
-    /// Its changes, as the stream has them. Empty if it only asks whether units are missing, and must not be placed.
+    /// Its changes, as the stream has them. Empty if it only asks whether units are missing, and
+    /// must not be placed.
     pub(crate) text: String,
     pub(crate) shares: Vec<Share>,
 }
@@ -46,8 +47,8 @@ pub(crate) struct Share {
 }
 
 impl ResidentRedis {
-    /// Returns the outcome of each order: [`RepositoryError::ResidentUnavailable`] if nothing was done, and
-    /// [`RepositoryError::ResidentUnknown`] if the response was lost.
+    /// Returns the outcome of each order: [`RepositoryError::ResidentUnavailable`] if nothing was
+    /// done, and [`RepositoryError::ResidentUnknown`] if the response was lost.
     pub(crate) async fn take(
         self: Arc<Self>,
         orders: Vec<NewOrder>,
@@ -112,7 +113,8 @@ impl ResidentRedis {
 }
 
 impl NewOrder {
-    /// Only the first write of the script can be rejected, so a server that responds with an error has done nothing.
+    /// Only the first write of the script can be rejected, so a server that responds with an error
+    /// has done nothing.
     fn failure(&self, error: &RepositoryError, is_sent: bool) -> RepositoryError {
         match error.clone() {
             RepositoryError::ResidentUnavailable { source }

@@ -3,7 +3,8 @@
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 
-/// Whether the client names the stream, and likes it better than JSON. If it names both alike, it gets JSON.
+/// Whether the client names the stream, and likes it better than JSON. If it names both alike, it
+/// gets JSON.
 pub(super) fn prefers_stream(headers: &HeaderMap) -> bool {
     let Some(stream) = quality(headers, "text/event-stream").filter(|stream| *stream > 0.0) else {
         return false;

@@ -58,7 +58,8 @@ impl Feed {
         Ok(Delivery::new(Vec::new(), reading.head.decided.clone()))
     }
 
-    /// Returns the changes after a cursor. Waits for a change until `wait` is over or the service ends.
+    /// Returns the changes after a cursor. Waits for a change until `wait` is over or the service
+    /// ends.
     pub(super) async fn next(
         &self,
         app: &Shared,
@@ -67,9 +68,10 @@ impl Feed {
     ) -> Result<Arc<Delivery>, Problem> {
         let arrived = Instant::now();
         loop {
-            // The head is the position up to which the change log can be delivered. Reading it can cost a database
-            // commit, so a consumer that is willing to wait reuses a recent reading. Read it again if the consumer's
-            // cursor is already past that head, which happens if another instance issued the cursor.
+            // The head is the position up to which the change log can be delivered. Reading it can
+            // cost a database commit, so a consumer that is willing to wait reuses a recent
+            // reading. Read it again if the consumer's cursor is already past that head, which
+            // happens if another instance issued the cursor.
             let is_usable = |reading: &Reading| {
                 if wait.is_zero() {
                     return reading.began > arrived;

@@ -25,8 +25,8 @@ const SMALL: usize = 16 << 10;
 /// Windows programs begin UTF-8 with these bytes.
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
-/// A JSON body that arrived in time, and the write permit of its request. The request takes the permit before its first
-/// byte is read, so slow bodies count as work.
+/// A JSON body that arrived in time, and the write permit of its request. The request takes the
+/// permit before its first byte is read, so slow bodies count as work.
 pub(in crate::service::api) struct Body<T>(
     pub(in crate::service::api) T,
     pub(in crate::service::api) WritePermit,
@@ -55,9 +55,9 @@ impl<T: DeserializeOwned + CheckedInUrl + LineCount> FromRequest<App> for Body<T
         Waits::current().begin(Wait::Database);
         let text = utf8(&bytes)?;
         let body = parse(text);
-        // NOTE: the check of the URL's fields parses the body again, into a `serde_json::Value`. Do that only if the
-        // body is valid or small. Unlike `T`, a `Value` accepts lists of any length, so a large invalid body could use
-        // a lot of memory.
+        // NOTE: the check of the URL's fields parses the body again, into a `serde_json::Value`. Do
+        // that only if the body is valid or small. Unlike `T`, a `Value` accepts lists of any
+        // length, so a large invalid body could use a lot of memory.
         if !in_url.is_empty() && (body.is_ok() || text.len() <= SMALL) {
             in_url.check(&parse(text)?)?;
         }
@@ -92,7 +92,8 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
     }
 }
 
-/// Copies the body into one buffer. To keep its parts would keep a buffer of the connection for each.
+/// Copies the body into one buffer. To keep its parts would keep a buffer of the connection for
+/// each.
 async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let too_large = || {
         let detail = format!("the body has more than {limit} bytes");
@@ -151,8 +152,8 @@ fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Probl
     };
     let mut parser = serde_json::Deserializer::from_slice(text);
     let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut parser) else {
-        // Report the original error if the value itself parses, because the mistake is then in the text after the
-        // value.
+        // Report the original error if the value itself parses, because the mistake is then in the
+        // text after the value.
         return invalid_json(error);
     };
     if !error.inner().is_data() {
@@ -166,13 +167,15 @@ fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Probl
     }
 }
 
-/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further check then.
+/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further
+/// check then.
 fn may_have_unnamed_list(text: &[u8]) -> bool {
     let mut before_lists = text.rsplit(|byte| *byte == b'[').skip(1);
     before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
 }
 
-/// Rejects a list in place of the body or of one of its lines. serde would fill the fields in their order.
+/// Rejects a list in place of the body or of one of its lines. serde would fill the fields in their
+/// order.
 fn reject_fields_by_position(body: &Value) -> Result<(), Problem> {
     let rejected = |part: &str| {
         let detail = format!("{part} is a list; expected a JSON object with named fields");

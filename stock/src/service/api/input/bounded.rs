@@ -1,4 +1,5 @@
-//! Lists in bodies. A parsed item can need a hundred times the memory of its text, so each list has a limit.
+//! Lists in bodies. A parsed item can need a hundred times the memory of its text, so each list has
+//! a limit.
 
 use std::fmt;
 use std::marker::PhantomData;

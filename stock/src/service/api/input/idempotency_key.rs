@@ -17,7 +17,8 @@ pub(super) const HEADER: HeaderName = HeaderName::from_static("idempotency-key")
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "only described")]
 pub(in crate::service::api) struct IdempotencyKey {
-    /// The request id, unless it is in the body. Quotes are a part of it, unless the body has the same id without them.
+    /// The request id, unless it is in the body. Quotes are a part of it, unless the body has the
+    /// same id without them.
     #[param(
         rename = "idempotency-key",
         min_length = 1,
@@ -41,8 +42,8 @@ impl<S: Sync> FromRequestParts<S> for SentKeys {
 }
 
 impl SentKeys {
-    /// The request id, from the body or the header. It is required, because many clients retry a request automatically
-    /// after a 503, and would change the stock twice.
+    /// The request id, from the body or the header. It is required, because many clients retry a
+    /// request automatically after a 503, and would change the stock twice.
     pub(in crate::service::api) fn request_id(
         &self,
         body: Option<&str>,
@@ -61,7 +62,8 @@ impl SentKeys {
     }
 }
 
-/// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft writes it.
+/// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft
+/// writes it.
 fn is_key_of(id: &str, header: &str) -> bool {
     let escaped = || id.replace('\\', "\\\\").replace('"', "\\\"");
     header == id || header == format!("\"{}\"", escaped())

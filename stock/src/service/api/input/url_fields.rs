@@ -13,7 +13,8 @@ use crate::service::problem::Problem;
 pub(in crate::service::api) trait CheckedInUrl {
     /// The fields of the body and of its lines whose values in the URL must agree with the body.
     ///
-    /// NOTE: a released list must not grow, because clients may send parameters with any other name.
+    /// NOTE: a released list must not grow, because clients may send parameters with any other
+    /// name.
     const FIELDS: &[&str];
 }
 

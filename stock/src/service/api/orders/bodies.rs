@@ -14,7 +14,8 @@ use crate::service::api::lines::{each_line, record_name};
 use crate::service::api::numbers::{IdInput, Number, OrderIdInput};
 use crate::service::problem::Problem;
 
-/// Makes a type for the body of a request: the given fields, and those of every request for an order.
+/// Makes a type for the body of a request: the given fields, and those of every request for an
+/// order.
 ///
 /// OpenAPI lists the fields sorted by name, so their order here does not reach generated clients.
 macro_rules! body {
@@ -23,7 +24,8 @@ macro_rules! body {
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
         $(#[$about])*
         pub(super) struct $name {
-            /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only once.
+            /// Needed here or as the header `Idempotency-Key`. A request with the same id is
+            /// applied only once.
             #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
             request_id: Option<String>,
             $($own)*
@@ -60,8 +62,9 @@ body! {
         /// Locked in this order.
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
         lines: Bounded<OrderLineInput>,
-        /// Needed for a `limit`. The first lock of an order fixes its customer, or none. Later locks may leave it out.
-        /// With `replace`, an order without a customer may get one while nothing is paid. A number stands for its digits.
+        /// Needed for a `limit`. The first lock of an order fixes its customer, or none. Later
+        /// locks may leave it out. With `replace`, an order without a customer may get one while
+        /// nothing is paid. A number stands for its digits.
         #[schema(value_type = Option<String>, min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
         customer: Option<OrderIdInput>,
         /// Seconds until the units are available again if the order is not paid. At most ten years.
@@ -165,17 +168,20 @@ pub(super) struct OrderLineInput {
     sku: Option<String>,
     #[schema(value_type = Option<IdInput>)]
     variant_id: Option<Number>,
-    /// A lock takes warehouse 0 by default. Other requests take from all holds of the variant, the lowest warehouse first.
+    /// A lock takes warehouse 0 by default. Other requests take from all holds of the variant, the
+    /// lowest warehouse first.
     #[schema(value_type = Option<IdInput>)]
     warehouse_id: Option<Number>,
-    /// Instead of `warehouse_id`: the first of these warehouses that has the whole quantity gets the hold.
+    /// Instead of `warehouse_id`: the first of these warehouses that has the whole quantity gets
+    /// the hold.
     #[schema(value_type = Option<Vec<IdInput>>, min_items = 1, max_items = 16)]
     warehouse_ids: Option<Bounded<Warehouse>>,
     /// Number of units.
     quantity: Number,
     /// The line is rejected, or its warehouse is passed over, if fewer units would stay available.
     keep: Option<Number>,
-    /// Only counts in a lock: the most units of the product that the customer may have, over all orders.
+    /// Only counts in a lock: the most units of the product that the customer may have, over all
+    /// orders.
     limit: Option<Number>,
 }
 

@@ -34,7 +34,8 @@ impl OrderBody {
     }
 }
 
-/// What has become of an order's units of one record. The five totals are null once an older release has changed the hold.
+/// What has become of an order's units of one record. The five totals are null once an older
+/// release has changed the hold.
 #[derive(Debug, Serialize, ToSchema)]
 struct OrderLineStatus {
     /// Null if the variant has no SKU.

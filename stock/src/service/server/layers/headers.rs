@@ -61,8 +61,9 @@ pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
         .unwrap_or_else(made)
 }
 
-/// The id of the client's trace, from a header such as `00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01`. `None`
-/// if the header is missing or invalid.
+/// The id of the client's trace, from a header such as
+/// `00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01`. `None` if the header is missing or
+/// invalid.
 pub(super) fn trace_id(headers: &HeaderMap) -> Option<&str> {
     let mut fields = headers.get(TRACEPARENT)?.to_str().ok()?.split('-');
     let mut digits = |length: usize| {

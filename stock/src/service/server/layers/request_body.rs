@@ -1,5 +1,5 @@
-//! Keeps the body of a request while the handler reads it. Its rest must be read afterwards, because the next request
-//! on the connection begins there.
+//! Keeps the body of a request while the handler reads it. Its rest must be read afterwards,
+//! because the next request on the connection begins there.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -68,8 +68,8 @@ impl HttpBody for SharedBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let mut body = self.0.lock();
-        // If all bytes have been read, report the end of the body without polling hyper. hyper would first return
-        // `Pending`, which would suspend the request's task for nothing.
+        // If all bytes have been read, report the end of the body without polling hyper. hyper
+        // would first return `Pending`, which would suspend the request's task for nothing.
         if body.is_end_stream() {
             return Poll::Ready(None);
         }

@@ -18,7 +18,8 @@ const LOG_TARGET: &str = "stock::slow";
 /// A change that takes this long is slow.
 const SLOW: Duration = Duration::from_secs(2);
 
-/// The least time between two warnings. During an outage, thousands of requests are slow for the same reason.
+/// The least time between two warnings. During an outage, thousands of requests are slow for the
+/// same reason.
 const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a warning waits for the SKU of its record.
@@ -77,7 +78,8 @@ impl Drop for Stopwatch<'_> {
 }
 
 impl RateLimit {
-    /// Returns how many warnings were left out since the last one. `None` if this one is left out too.
+    /// Returns how many warnings were left out since the last one. `None` if this one is left out
+    /// too.
     fn admit(&mut self, now: Instant) -> Option<u64> {
         if self.next_warning.is_some_and(|next| now < next) {
             self.left_out += 1;

@@ -33,7 +33,8 @@ pub(super) struct InFlight {
     _slot: Option<OwnedSemaphorePermit>,
 }
 
-/// The body of a response. Its request is in flight until the body is dropped, so a stream of events is not idle.
+/// The body of a response. Its request is in flight until the body is dropped, so a stream of
+/// events is not idle.
 #[derive(Debug)]
 pub(super) struct ResponseBody {
     body: Body,
@@ -79,7 +80,8 @@ impl Activity {
         self.0.lock().probes > 0
     }
 
-    /// Returns when the connection has had no request for this long, counted from the call at the earliest.
+    /// Returns when the connection has had no request for this long, counted from the call at the
+    /// earliest.
     pub(super) async fn idle_for(&self, time: Duration) {
         let mut until = Instant::now() + time;
         loop {

@@ -82,7 +82,8 @@ impl Connection {
             }
         };
         tokio::select! {
-            // Poll the connection first, so that a request that has arrived is read before the connection is closed.
+            // Poll the connection first, so that a request that has arrived is read before the
+            // connection is closed.
             biased;
             () = served => {}
             () = silent => tracing::debug!("a connection without a request was closed"),
@@ -100,8 +101,8 @@ impl Connection {
             biased;
             result = connection.as_mut() => return ended(result),
             () = self.closing.cancelled() => false,
-            // Shut down an idle connection. It also counts as idle while the client has sent only part of its headers,
-            // or does not read the response.
+            // Shut down an idle connection. It also counts as idle while the client has sent only
+            // part of its headers, or does not read the response.
             () = self.activity.idle_for(self.idle_timeout) => true,
         };
         connection.as_mut().graceful_shutdown();
@@ -130,8 +131,8 @@ impl Connection {
         builder
     }
 
-    /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a slot of its own, because it
-    /// needs as much memory as a connection.
+    /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a slot of
+    /// its own, because it needs as much memory as a connection.
     fn respond(
         &self,
         mut request: Request<Incoming>,

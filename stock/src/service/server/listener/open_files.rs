@@ -14,8 +14,8 @@ const FOR_EACH_NODE: usize = 4;
 /// So many clients are admitted under any limit.
 const FEWEST_CLIENTS: usize = 16;
 
-/// Raises the limit of open files if it is too low. Returns how many clients fit, and warns if these are fewer than
-/// `STOCK_CLIENTS`.
+/// Raises the limit of open files if it is too low. Returns how many clients fit, and warns if
+/// these are fewer than `STOCK_CLIENTS`.
 pub(in crate::service) fn clients_that_fit(settings: &Settings) -> usize {
     let nodes = settings.nodes().map_or(0, |nodes| nodes.len());
     let reserved =
@@ -41,7 +41,8 @@ fn raise_limit(needed: u64) -> u64 {
     if current >= needed {
         return current;
     }
-    // Raise the soft limit only to `needed` if there is no hard limit, because macOS rejects an unlimited soft limit.
+    // Raise the soft limit only to `needed` if there is no hard limit, because macOS rejects an
+    // unlimited soft limit.
     let raised = maximum.unwrap_or(needed);
     let limit = Rlimit {
         current: Some(raised),

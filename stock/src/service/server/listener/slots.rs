@@ -1,7 +1,8 @@
-//! The slots for connections: `STOCK_CLIENTS` for clients, and spare ones that keep room for probes.
+//! The slots for connections: `STOCK_CLIENTS` for clients, and spare ones that keep room for
+//! probes.
 //!
-//! Probes wait in the same queue of the listener as clients. So the listener never stops accepting, and connections beyond
-//! `STOCK_CLIENTS` get the spare slots.
+//! Probes wait in the same queue of the listener as clients. So the listener never stops accepting,
+//! and connections beyond `STOCK_CLIENTS` get the spare slots.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::activity::Activity;
 
-/// How many connections there may be beyond `STOCK_CLIENTS`. They only serve probes, and reject other requests.
+/// How many connections there may be beyond `STOCK_CLIENTS`. They only serve probes, and reject
+/// other requests.
 pub(super) const SPARE: usize = 128;
 
 /// How long a spare connection has to send a probe, before it may be closed for a newer one.
@@ -41,13 +43,14 @@ impl Slots {
         }
     }
 
-    /// Takes a slot for a new connection. If there is none, a spare connection must go. Otherwise silent clients would
-    /// keep probes waiting in the queue of the listener.
+    /// Takes a slot for a new connection. If there is none, a spare connection must go. Otherwise
+    /// silent clients would keep probes waiting in the queue of the listener.
     pub(super) async fn take(&self) -> Slot {
         if self.regular.available_permits() + self.spare.available_permits() == 0 {
             self.crowded.notify_one();
         }
-        // Prefer a regular slot to a spare one. Acquiring cannot fail, because these semaphores are never closed.
+        // Prefer a regular slot to a spare one. Acquiring cannot fail, because these semaphores are
+        // never closed.
         let (permit, is_spare) = tokio::select! {
             biased;
             permit = self.regular.clone().acquire_owned() => (permit, false),

@@ -1,8 +1,8 @@
 //! The pause before the next check of a host.
 //!
-//! MySQL blocks a client after `max_connect_errors` broken handshakes in a row, which is 100 by default. So the pause
-//! doubles while a certificate or a login is rejected. A host that is only down keeps the usual pause, because a failover
-//! may wait for it.
+//! MySQL blocks a client after `max_connect_errors` broken handshakes in a row, which is 100 by
+//! default. So the pause doubles while a certificate or a login is rejected. A host that is only
+//! down keeps the usual pause, because a failover may wait for it.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -50,7 +50,8 @@ impl Backoff {
 pub(super) fn is_rejection(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(error) => match &**error {
-            // Count `InvalidData` as a rejection, because rustls reports a failed TLS handshake that way.
+            // Count `InvalidData` as a rejection, because rustls reports a failed TLS handshake
+            // that way.
             sqlx::Error::Io(error) => error.kind() == ErrorKind::InvalidData,
             error => matches!(error, sqlx::Error::Tls(_)),
         },

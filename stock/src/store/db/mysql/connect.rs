@@ -72,13 +72,14 @@ impl Setup {
         Ok(connected.await?)
     }
 
-    /// `wait_timeout`: after this time of silence the server ends a session. So a process that is stopped in the middle of
-    /// a transaction keeps its rows little longer than a lease.
+    /// `wait_timeout`: after this time of silence the server ends a session. So a process that is
+    /// stopped in the middle of a transaction keeps its rows little longer than a lease.
     pub(super) fn silence(&self) -> Duration {
         Duration::from_secs(self.access.lease.as_secs() + 1)
     }
 
-    /// Sets each session variable that the statements rely on, because servers and URLs have different defaults.
+    /// Sets each session variable that the statements rely on, because servers and URLs have
+    /// different defaults.
     pub(super) async fn prepare(
         &self,
         connection: &mut MySqlConnection,
@@ -91,15 +92,15 @@ impl Setup {
         let variables = topology::variables(&connection.fetch_all(AssertSqlSafe(text)).await?)?;
         let is = |name: &str, value: &str| variables.get(name).is_some_and(|found| found == value);
         if is("wsrep_on", "ON") {
-            // On Galera, make each statement wait for the commits of the other nodes first, so that it never sees
-            // outdated rows.
+            // On Galera, make each statement wait for the commits of the other nodes first, so that
+            // it never sees outdated rows.
             connection.execute("SET wsrep_sync_wait = 7").await?;
         } else {
             self.setbacks.note_server(status::server_name(&variables));
         }
         if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
-            // Switch this session to row-based logging, because InnoDB rejects writes under READ COMMITTED with
-            // statement-based logging.
+            // Switch this session to row-based logging, because InnoDB rejects writes under READ
+            // COMMITTED with statement-based logging.
             connection
                 .execute("SET binlog_format = 'ROW'")
                 .await
@@ -126,7 +127,8 @@ impl Setup {
         // - `completion_type = 0` keeps COMMIT from beginning a new transaction.
         // - STRICT_ALL_TABLES makes a value that does not fit an error.
         // - `unique_checks` ensures that the id of a retry is noticed as a duplicate.
-        // - `lock_wait_timeout` ends a wait for a table lock, such as a backup's, before the client's own timeout.
+        // - `lock_wait_timeout` ends a wait for a table lock, such as a backup's, before the
+        //   client's own timeout.
         format!(
             "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, {mode}; \
              SET NAMES utf8mb4, time_zone = '+00:00', lc_messages = 'en_US', \
@@ -145,16 +147,17 @@ pub(super) async fn connect(options: &MySqlConnectOptions) -> Result<MySqlConnec
         .await
 }
 
-/// Returns options whose first connection reads the certificate files again. The driver keeps the files in the options
-/// and all their clones, until a TLS option is set.
+/// Returns options whose first connection reads the certificate files again. The driver keeps the
+/// files in the options and all their clones, until a TLS option is set.
 pub(super) fn with_current_certificates(options: &MySqlConnectOptions) -> MySqlConnectOptions {
     options.clone().ssl_mode(options.get_ssl_mode())
 }
 
-/// Connects outside of the pools. Returns the connection, which the caller closes, and options for the same address.
+/// Connects outside of the pools. Returns the connection, which the caller closes, and options for
+/// the same address.
 ///
-/// The driver tries the addresses of a host name one after another. If the first one is silent, it gets no further in
-/// time. Then all addresses are tried at once.
+/// The driver tries the addresses of a host name one after another. If the first one is silent, it
+/// gets no further in time. Then all addresses are tried at once.
 pub(super) async fn reach(
     options: &MySqlConnectOptions,
 ) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {

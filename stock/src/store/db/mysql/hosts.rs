@@ -1,7 +1,7 @@
 //! Checks the hosts of a URL all the time, and moves the connections to the one that takes writes.
 //!
-//! Each host has a monitor with a connection of its own. A new choice gets new pools, and the statements for a failed host
-//! end at once. A lost COMMIT is then looked up on the new host.
+//! Each host has a monitor with a connection of its own. A new choice gets new pools, and the
+//! statements for a failed host end at once. A lost COMMIT is then looked up on the new host.
 
 mod choice;
 mod doubt;
@@ -88,7 +88,8 @@ impl Hosts {
         }
     }
 
-    /// Sets the gauge of primaries, and logs why a writable host is not used, unless that reason is `known`.
+    /// Sets the gauge of primaries, and logs why a writable host is not used, unless that reason is
+    /// `known`.
     fn tell_operator(&self, known: &[(usize, Doubt)]) {
         let primaries = u32::try_from(self.chooser.primaries()).unwrap_or(u32::MAX);
         gauge!("stock_database_primaries").set(primaries);
@@ -119,8 +120,9 @@ impl Hosts {
         let Ok(former) = self.chosen.send_replace(self.pools.open(choice)) else {
             return;
         };
-        // New connections now use the new choice of host. Let open transactions on the old connections finish if their
-        // host is still the writer, or is a Galera node that is still in sync with its cluster. Otherwise abort them.
+        // New connections now use the new choice of host. Let open transactions on the old
+        // connections finish if their host is still the writer, or is a Galera node that is still
+        // in sync with its cluster. Otherwise abort them.
         let is_healthy = matches!(
             (before, choice),
             (Some(Choice::Writer { host, .. }), Choice::Writer { host: next, .. })

@@ -1,10 +1,12 @@
 //! Migrates a MySQL or MariaDB database, and finishes a migration that was cut off.
 //!
-//! These servers commit a change of a table at once, so the change and its row in `_sqlx_migrations` cannot be one
-//! transaction. The row is written first, as unfinished. A start that finds such a row runs the statement again. A
-//! statement is atomic, so the response "exists already" means that all of it was done.
+//! These servers commit a change of a table at once, so the change and its row in
+//! `_sqlx_migrations` cannot be one transaction. The row is written first, as unfinished. A start
+//! that finds such a row runs the statement again. A statement is atomic, so the response "exists
+//! already" means that all of it was done.
 //!
-//! A named lock keeps that start waiting while the server still runs the statement of a dead client.
+//! A named lock keeps that start waiting while the server still runs the statement of a dead
+//! client.
 
 use std::time::Instant;
 
@@ -17,7 +19,8 @@ use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
 
-/// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9 has no MD5.
+/// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9
+/// has no MD5.
 const LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), ?)";
 
 /// How many seconds one attempt waits for the lock. It must be less than [`DATABASE_TIMEOUT`].
@@ -28,7 +31,8 @@ const NO_TIME_LIMIT: &str = "SET autocommit = 1 /*M! , max_statement_time = 0 */
 
 const FIND: &str = "SELECT success, checksum FROM _sqlx_migrations WHERE version = ?";
 
-/// The checksum travels as text. MySQL cannot list its sessions while one has other bytes in its statement.
+/// The checksum travels as text. MySQL cannot list its sessions while one has other bytes in its
+/// statement.
 const BEGIN: &str =
     "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time)
     VALUES (?, ?, FALSE, UNHEX(?), -1)";
@@ -38,7 +42,8 @@ const FINISH: &str =
 
 const FORGET: &str = "DELETE FROM _sqlx_migrations WHERE version = ? AND NOT success";
 
-/// The errors for a table, a column, an index and a constraint (in MariaDB, in MySQL) whose name is taken.
+/// The errors for a table, a column, an index and a constraint (in MariaDB, in MySQL) whose name is
+/// taken.
 const EXISTS_ALREADY: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
 
 /// Brings the tables up to date. Other instances wait until the caller has closed the connection.
@@ -47,7 +52,8 @@ pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreErr
     Ok(apply_all(connection).await?)
 }
 
-/// Waits as long as another session migrates. The session of a dead client keeps the lock until its statement has ended.
+/// Waits as long as another session migrates. The session of a dead client keeps the lock until its
+/// statement has ended.
 async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
     if !try_lock(connection).await? {
         tracing::warn!("another session migrates the database; waiting for it");
@@ -88,7 +94,8 @@ async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError>
     Ok(())
 }
 
-/// Runs a migration for the first time. If a name is taken now, it belongs to another program, and that is an error.
+/// Runs a migration for the first time. If a name is taken now, it belongs to another program, and
+/// that is an error.
 async fn begin(connection: &mut MySqlConnection, migration: &Migration) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
     tracing::info!(version, name, "migrating the database");
@@ -99,9 +106,10 @@ async fn begin(connection: &mut MySqlConnection, migration: &Migration) -> Resul
     let started = Instant::now();
     match execute(connection, migration).await {
         Ok(()) => finish(connection, migration, started).await,
-        // The migration has failed. Delete the row that marks it as begun only if the server itself has rejected the
-        // statement. After another error, such as a proxy losing the server, the statement may still be running. The
-        // row must stay in that case, so that the next start finishes the migration.
+        // The migration has failed. Delete the row that marks it as begun only if the server itself
+        // has rejected the statement. After another error, such as a proxy losing the server, the
+        // statement may still be running. The row must stay in that case, so that the next start
+        // finishes the migration.
         Err(error) if is_rejection(&error) => {
             connection.execute("ROLLBACK").await?;
             let forget = sqlx::query(FORGET).bind(version);
@@ -112,7 +120,8 @@ async fn begin(connection: &mut MySqlConnection, migration: &Migration) -> Resul
     }
 }
 
-/// Finishes a migration that was cut off. After an error its row stays, because the first attempt may have succeeded.
+/// Finishes a migration that was cut off. After an error its row stays, because the first attempt
+/// may have succeeded.
 async fn resume(
     connection: &mut MySqlConnection,
     migration: &Migration,
@@ -126,7 +135,8 @@ async fn resume(
     }
 }
 
-/// Runs the statement in a transaction. So rows that it writes are committed together with [`FINISH`].
+/// Runs the statement in a transaction. So rows that it writes are committed together with
+/// [`FINISH`].
 async fn execute(
     connection: &mut MySqlConnection,
     migration: &Migration,
@@ -134,8 +144,8 @@ async fn execute(
     migrations::reached("before", migration).await;
     let mut text = format!("BEGIN; {}", migration.sql.as_str());
     if migrations::is_cut_off("during", migration) {
-        // Make the statement wait for a lock that the test holds, so that the test can kill this process while the
-        // server has the statement.
+        // Make the statement wait for a lock that the test holds, so that the test can kill this
+        // process while the server has the statement.
         let gate = format!("CONCAT(DATABASE(), ':{}')", migration.version);
         text = format!("DO GET_LOCK({gate}, 600); {text}");
     }
@@ -157,7 +167,8 @@ async fn finish(
     connection.execute("COMMIT").await.map(drop)
 }
 
-/// Whether the server itself has rejected a statement. Clients and proxies use the numbers from 2000 and from 9000.
+/// Whether the server itself has rejected a statement. Clients and proxies use the numbers from
+/// 2000 and from 9000.
 fn is_rejection(error: &sqlx::Error) -> bool {
     number(error).is_some_and(|number| !matches!(number, 2000..3000 | 9000..10_000))
 }

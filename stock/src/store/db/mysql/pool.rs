@@ -14,7 +14,8 @@ use crate::store::db::setbacks::Setbacks;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use crate::store::{Access, StoreError};
 
-/// A connection that was used within this time is not tested. If it is closed all the same, its session replaces it.
+/// A connection that was used within this time is not tested. If it is closed all the same, its
+/// session replaces it.
 pub(super) const TRUSTED: Duration = Duration::from_secs(1);
 
 /// All connections to one host. They are made when they are needed.
@@ -145,10 +146,10 @@ pub(super) fn pool(
             }
         })
         .before_acquire(move |connection, used| {
-            // Ping a connection before handing it out, unless both the connection and the pool were used recently.
-            // `idle_for` alone cannot show that, because sqlx resets it each time it checks the idle timeout. After a
-            // failed ping, ping every connection for the duration `silence`, because other broken connections can stay
-            // in the pool that long.
+            // Ping a connection before handing it out, unless both the connection and the pool were
+            // used recently. `idle_for` alone cannot show that, because sqlx resets it each time it
+            // checks the idle timeout. After a failed ping, ping every connection for the duration
+            // `silence`, because other broken connections can stay in the pool that long.
             let is_trusted = used.idle_for < TRUSTED
                 && last_release.is_within(TRUSTED)
                 && !last_failed_ping.is_within(silence);

@@ -15,7 +15,8 @@ const MARIADB: (u32, u32, u32) = (10, 6, 0);
 const DURABILITY: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
      CAST(@@sync_binlog AS SIGNED)";
 
-/// Rejects a server that is too old, by what `VERSION()` says. Other products claim to be some version of MySQL.
+/// Rejects a server that is too old, by what `VERSION()` says. Other products claim to be some
+/// version of MySQL.
 pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     let needed = if found.contains("MariaDB") {
         MARIADB
@@ -61,7 +62,8 @@ pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
 pub(in crate::store) async fn durability_warnings(
     pool: &MySqlPool,
 ) -> Result<Vec<String>, StoreError> {
-    // Detach the connection from the pool, because the pool would ping it without a time limit on its return.
+    // Detach the connection from the pool, because the pool would ping it without a time limit on
+    // its return.
     let mut connection = pool.acquire().await?.detach();
     let row = within(
         DATABASE_TIMEOUT,
@@ -78,15 +80,15 @@ pub(in crate::store) async fn durability_warnings(
 
 fn judge(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
     let mut warnings = Vec::new();
-    // With `innodb_flush_log_at_trx_commit` = 1, each commit is synced to disk. Accept MariaDB's value 3 too, which
-    // does the same with one extra sync.
+    // With `innodb_flush_log_at_trx_commit` = 1, each commit is synced to disk. Accept MariaDB's
+    // value 3 too, which does the same with one extra sync.
     if !matches!(flush_log, 1 | 3) {
         warnings.push(format!(
             "innodb_flush_log_at_trx_commit is {flush_log}, but durable commits need 1"
         ));
     }
-    // Warn if the binary log is not synced at each commit. After a crash, the server rolls back transactions that this
-    // log lacks.
+    // Warn if the binary log is not synced at each commit. After a crash, the server rolls back
+    // transactions that this log lacks.
     if log_bin && sync_binlog != 1 {
         warnings.push(format!(
             "sync_binlog is {sync_binlog}, but durable commits need 1"

@@ -23,7 +23,8 @@ fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
     pool::pool(&url.options, setup, Rejections::default())
 }
 
-/// Other instances rely on these settings too: how long a stopped process keeps its rows, and how long writers wait.
+/// Other instances rely on these settings too: how long a stopped process keeps its rows, and how
+/// long writers wait.
 #[tokio::test(flavor = "multi_thread")]
 async fn mysql_write_sessions_get_their_timeouts_sql_mode_and_isolation_level() {
     let database = SqlDatabase::shared().await.unwrap();
@@ -68,7 +69,8 @@ async fn mysql_write_sessions_get_their_timeouts_sql_mode_and_isolation_level() 
     }
 }
 
-/// Acquires a connection just after sqlx has checked idle timeouts, when all connections look as if they were just used.
+/// Acquires a connection just after sqlx has checked idle timeouts, when all connections look as if
+/// they were just used.
 #[tokio::test]
 async fn the_mysql_pool_replaces_connections_that_all_broke_while_idle() {
     let database = SqlDatabase::shared().await.unwrap();

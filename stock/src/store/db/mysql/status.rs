@@ -7,7 +7,8 @@ use sqlx::{Executor as _, Row as _};
 
 use super::topology::variables;
 
-/// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other nodes of Galera.
+/// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other
+/// nodes of Galera.
 const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('read_only', 'innodb_read_only', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'server_id',
     'group_replication_group_name')";
@@ -21,13 +22,15 @@ const MEMBERS: &str = "SELECT MEMBER_STATE FROM performance_schema.replication_g
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) role: Role,
-    /// Servers with the same name can take writes side by side: they are nodes of one Galera cluster, or one server.
+    /// Servers with the same name can take writes side by side: they are nodes of one Galera
+    /// cluster, or one server.
     pub(super) name: String,
     /// Its group in Group Replication.
     pub(super) group: Option<String>,
     pub(super) is_galera: bool,
-    /// Whether it is a Galera node that sends its state to another one, or catches up after a transfer. Its sessions wait
-    /// for the changes that it has not applied yet, so it is correct, but may be slow.
+    /// Whether it is a Galera node that sends its state to another one, or catches up after a
+    /// transfer. Its sessions wait for the changes that it has not applied yet, so it is correct,
+    /// but may be slow.
     pub(super) is_donor: bool,
 }
 
@@ -80,7 +83,8 @@ impl Status {
     }
 }
 
-/// Names a server by its variables. Only MySQL has a UUID. Cloned machines can have the same host name.
+/// Names a server by its variables. Only MySQL has a UUID. Cloned machines can have the same host
+/// name.
 pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
     let value = |name: &str| variables.get(name).map_or("", String::as_str);
     match value("server_uuid") {
@@ -94,7 +98,8 @@ pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
     }
 }
 
-/// Whether a member is outside of its group, or cut off from most of it. False if the user may not read the members.
+/// Whether a member is outside of its group, or cut off from most of it. False if the user may not
+/// read the members.
 async fn lacks_majority(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
     let members = match connection.fetch_all(MEMBERS).await {
         Err(sqlx::Error::Database(_)) => return Ok(false),

@@ -73,7 +73,8 @@ pub(super) fn variables(rows: &[MySqlRow]) -> Result<HashMap<String, String>, sq
     rows.iter().map(pair).collect()
 }
 
-/// Whether this is the response of a cluster that has no `GET_LOCK`: Percona's, or some versions of MariaDB's.
+/// Whether this is the response of a cluster that has no `GET_LOCK`: Percona's, or some versions of
+/// MariaDB's.
 pub(super) fn rejects_named_locks(error: &sqlx::Error) -> bool {
     let reported = error
         .as_database_error()

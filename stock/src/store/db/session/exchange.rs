@@ -27,10 +27,11 @@ pub(in crate::store) struct Response {
 /// The rows of statements, each followed by the number of rows that it has written.
 type Results<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
-/// Sends statements with their values written into them, as many at once as fit. `prelude` goes first, and its responses
-/// are left out.
+/// Sends statements with their values written into them, as many at once as fit. `prelude` goes
+/// first, and its responses are left out.
 ///
-/// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while it prepares one.
+/// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while
+/// it prepares one.
 pub(super) async fn as_text(
     connection: &mut MySqlConnection,
     prelude: Option<&str>,
@@ -51,9 +52,9 @@ pub(super) async fn as_text(
     for text in texts {
         let results = of_mysql(connection.fetch_many(AssertSqlSafe(text)));
         let received = receive(results, &mut responses).await;
-        // Check the counts of written rows before returning an error from the server. Too few rows mean that another
-        // transaction has changed a row since it was read. Report that conflict, because it may be the reason why a
-        // later statement failed.
+        // Check the counts of written rows before returning an error from the server. Too few rows
+        // mean that another transaction has changed a row since it was read. Report that conflict,
+        // because it may be the reason why a later statement failed.
         check_written(statements, responses.get(skipped..).unwrap_or_default())?;
         received?;
     }

@@ -1,5 +1,5 @@
-//! Migrates a SQLite file. Each migration is one transaction with its row in `_sqlx_migrations`, so one that is cut off
-//! leaves nothing.
+//! Migrates a SQLite file. Each migration is one transaction with its row in `_sqlx_migrations`, so
+//! one that is cut off leaves nothing.
 
 use sqlx::Connection as _;
 use sqlx::migrate::Migration;
@@ -9,7 +9,8 @@ use super::BEGIN;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 
-/// Runs the migrations from `first` on. Without `first`, only compares the checksums of those that were run.
+/// Runs the migrations from `first` on. Without `first`, only compares the checksums of those that
+/// were run.
 pub(in crate::store) async fn migrate(
     writer: &SqlitePool,
     first: Option<u64>,
@@ -17,7 +18,8 @@ pub(in crate::store) async fn migrate(
     let mut connection = writer.acquire().await?;
     let migrated = apply_all(&mut connection, first).await;
     if migrated.is_err() {
-        // Keep the connection out of the pool, because the failed migration may have left a transaction open.
+        // Keep the connection out of the pool, because the failed migration may have left a
+        // transaction open.
         connection.close_on_drop();
     }
     migrated
@@ -28,7 +30,8 @@ async fn apply_all(
     first: Option<u64>,
 ) -> Result<(), StoreError> {
     let Some(first) = first else {
-        // Call `run_direct` instead of `run`, because the compiler cannot prove that the future of `run` is `Send`.
+        // Call `run_direct` instead of `run`, because the compiler cannot prove that the future of
+        // `run` is `Send`.
         let compared = migrations::SQLITE.run_direct(None, connection, false);
         return Ok(compared.await?);
     };
@@ -36,8 +39,8 @@ async fn apply_all(
         if migration.version.cast_unsigned() < first {
             continue;
         }
-        // Retry for as long as the file is locked. Each attempt waits some seconds, but another process may need longer
-        // to migrate a large table.
+        // Retry for as long as the file is locked. Each attempt waits some seconds, but another
+        // process may need longer to migrate a large table.
         while let Err(error) = apply(connection, migration).await {
             if !matches!(error, StoreError::Conflict(_)) {
                 return Err(error);

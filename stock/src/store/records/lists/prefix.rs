@@ -1,7 +1,7 @@
 //! Pages of the records whose SKUs begin with a text, sorted by SKU and warehouse.
 //!
-//! The SKUs are a range of their index, so no character of the text has a meaning, as it would have with `LIKE`. The
-//! cursor is the number of a record, like that of any other list.
+//! The SKUs are a range of their index, so no character of the text has a meaning, as it would have
+//! with `LIKE`. The cursor is the number of a record, like that of any other list.
 
 use std::time::Instant;
 
@@ -38,7 +38,8 @@ struct Place {
 }
 
 impl PrefixSearch<'_> {
-    /// `None` if the SKU does not match. In a list of one warehouse, any record of a SKU stands for the one there.
+    /// `None` if the SKU does not match. In a list of one warehouse, any record of a SKU stands for
+    /// the one there.
     fn place(&self, found: &WithSku<StockRecord>) -> Option<Place> {
         let sku = found.sku.clone()?;
         sku.as_str().starts_with(self.prefix).then(|| Place {
@@ -53,8 +54,8 @@ impl PrefixSearch<'_> {
             Some(_) => MAX_PAGE,
             None => size.get(),
         };
-        // Read two extra SKUs: the first SKU may belong to the previous page, and one more shows whether another page
-        // follows.
+        // Read two extra SKUs: the first SKU may belong to the previous page, and one more shows
+        // whether another page follows.
         wanted as usize + 2
     }
 

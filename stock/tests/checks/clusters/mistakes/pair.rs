@@ -124,8 +124,8 @@ impl Pair {
         run(&self.servers[1], "STOP REPLICA").await;
     }
 
-    /// Connects the replica to its primary, without a break in applying changes. A container can get a new address when
-    /// it restarts.
+    /// Connects the replica to its primary, without a break in applying changes. A container can
+    /// get a new address when it restarts.
     pub(super) async fn start_replication(&self) {
         let mut statements = "STOP REPLICA IO_THREAD;".to_owned();
         if self.product == Product::MySql {

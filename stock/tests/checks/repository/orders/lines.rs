@@ -87,7 +87,8 @@ async fn an_order_line_is_locked_in_the_first_warehouse_with_enough_units(subjec
     assert_eq!(explained(&subject.store, near).await.holds, Held::default());
 }
 
-/// `keep` sends the first line to its second warehouse. Its first one then has only the units of the other line.
+/// `keep` sends the first line to its second warehouse. Its first one then has only the units of
+/// the other line.
 #[apply(on_every_repository)]
 async fn an_order_line_leaves_the_units_needed_by_a_line_with_fewer_warehouses(subject: &Subject) {
     let repository = subject.repository();
@@ -146,7 +147,8 @@ async fn a_payment_uses_the_warehouses_in_which_its_order_lines_were_locked(subj
     assert_eq!(keys_of(&paid), [a, b]);
 }
 
-/// A payment with lines locks what the order has lost, within the limit that the order keeps, and only once.
+/// A payment with lines locks what the order has lost, within the limit that the order keeps, and
+/// only once.
 #[apply(on_every_repository)]
 async fn a_late_payment_obeys_the_customer_limit_and_can_be_shipped_and_returned(
     subject: &Subject,

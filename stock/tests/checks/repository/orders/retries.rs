@@ -10,7 +10,8 @@ use super::{Order, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{explained, lock_lines, make, quantity, seconds};
 
-/// A repeated request moves nothing, even if the order has changed since. Another request under the id is a conflict.
+/// A repeated request moves nothing, even if the order has changed since. Another request under the
+/// id is a conflict.
 #[apply(on_every_repository)]
 async fn a_retried_order_request_gets_its_first_response_even_if_the_order_changed(
     subject: &Subject,

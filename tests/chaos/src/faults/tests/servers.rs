@@ -71,7 +71,8 @@ async fn link_faults_block_delay_or_reset_connections_and_are_undone() {
         name: "a way".to_owned(),
         proxy: Proxy::start(server.addr()).await,
     });
-    // Whether an answer comes, and whether the request arrives. Requests may be late, and connections may have ended.
+    // Whether an answer comes, and whether the request arrives. Requests may be late, and
+    // connections may have ended.
     for (key, trouble, answered, arrives) in [
         ("slow", Trouble::Slow(Duration::from_millis(60)), true, true),
         ("hole", Trouble::BlackHole, false, false),

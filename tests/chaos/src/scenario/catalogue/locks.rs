@@ -19,8 +19,8 @@ use crate::plan::Choice;
 
 const LOCKS: &[Invariant] = &[Exclusion, Tokens, StaleWrites, Recovery];
 
-/// Clocks that are wrong by more than the drift may break exclusion, but never the ledger. In this case only tokens
-/// that nodes granted must grow: see the table in the README.
+/// Clocks that are wrong by more than the drift may break exclusion, but never the ledger. In this
+/// case only tokens that nodes granted must grow: see the table in the README.
 const WITHOUT_CLOCKS: &[Invariant] = &[Tokens, StaleWrites, Recovery];
 
 /// These scenarios check by themselves that each client works again after each fault.
@@ -265,7 +265,8 @@ fn majority(world: &LockWorld) -> Vec<Choice> {
     ]
 }
 
-/// All clients but one are slow. They get the lock late, and the fast one asks as soon as a lease ends.
+/// All clients but one are slow. They get the lock late, and the fast one asks as soon as a lease
+/// ends.
 fn slow(world: &LockWorld) -> Vec<Choice> {
     let links = world.links.clone();
     let by = Duration::from_millis(300);

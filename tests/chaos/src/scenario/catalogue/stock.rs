@@ -51,11 +51,12 @@ const CHECKOUTS: &[Invariant] = &[
     Recovery,
 ];
 
-/// For scenarios in which Redis accepts orders. They are written later and together, so their order in the log differs
-/// from that of the answers.
+/// For scenarios in which Redis accepts orders. They are written later and together, so their order
+/// in the log differs from that of the answers.
 const ORDERS: &[Invariant] = &[StaleWrites, NothingNegative, Sums, OrdersOnce, Recovery];
 
-/// For scenarios in which the Redis of resident records loses its data. Versions may then differ from earlier answers.
+/// For scenarios in which the Redis of resident records loses its data. Versions may then differ
+/// from earlier answers.
 const FORGETTING: &[Invariant] = &[StaleWrites, NothingNegative, Sums, Losses, Recovery];
 
 /// For whole orders through services.
@@ -92,7 +93,8 @@ const WHOLE_RESIDENT: &[Invariant] = &[
     Recovery,
 ];
 
-/// A repository in a process of this suite, with short leases. Only for scenarios that stop it at chosen points.
+/// A repository in a process of this suite, with short leases. Only for scenarios that stop it at
+/// chosen points.
 const BARE: Instance = Instance::Bare(Kind::Redlock);
 
 /// The service as in production.
@@ -146,7 +148,8 @@ fn scenario(name: &'static str, about: &'static str, seconds: u64, stage: StockS
     }
 }
 
-/// Checkouts and single operations at two services. Their leases are short, so that a round outlasts several.
+/// Checkouts and single operations at two services. Their leases are short, so that a round
+/// outlasts several.
 fn checkouts(
     name: &'static str,
     about: &'static str,
@@ -154,7 +157,8 @@ fn checkouts(
     mut stage: StockStage,
 ) -> Scenario {
     stage.instances = &[SERVICE, SERVICE];
-    // The default guard is ten seconds even with shorter leases, because another instance may have the default time.
+    // The default guard is ten seconds even with shorter leases, because another instance may have
+    // the default time.
     stage.settings = if stage.quarantine {
         &[("STOCK_LOCK_TTL", "2"), ("REDLOCK_RESTART_GUARD", "3")]
     } else {
@@ -281,7 +285,8 @@ pub(super) fn all() -> Vec<Scenario> {
             12,
             WHOLE_RESIDENT,
             StockStage {
-                // Half of these requests end a residence. On few records, all shops would wait for the same loads.
+                // Half of these requests end a residence. On few records, all shops would wait for
+                // the same loads.
                 records: 16,
                 levels: Some(Servers::Durable),
                 instances: &[RESIDENT, RESIDENT],

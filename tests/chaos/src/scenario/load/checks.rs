@@ -19,11 +19,12 @@ const SPAN: Duration = Duration::from_millis(500);
 /// The allowed growth of memory, in addition to a quarter of its size before the first fault.
 const GROWTH_MB: u64 = 48;
 
-/// How many more open files and tasks there may be at the end than at the beginning, in addition to the database
-/// connections, which stay open.
+/// How many more open files and tasks there may be at the end than at the beginning, in addition to
+/// the database connections, which stay open.
 const SLACK: u64 = 16;
 
-/// The part of the time, outside of faults, in which the service must get more requests than it accepts.
+/// The part of the time, outside of faults, in which the service must get more requests than it
+/// accepts.
 const SATURATED: f64 = 0.5;
 
 /// The measurements of a service under load.

@@ -1,4 +1,5 @@
-//! More buyers than a service accepts at once. Each sends its next request as soon as it is answered.
+//! More buyers than a service accepts at once. Each sends its next request as soon as it is
+//! answered.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -118,7 +118,8 @@ impl Buyer {
         }
     }
 
-    /// Chooses the next step of the order, and waits. Some orders are paid in time, some too late or never.
+    /// Chooses the next step of the order, and waits. Some orders are paid in time, some too late
+    /// or never.
     async fn goes_on(&mut self, op: &Op) {
         let is_done = matches!(op.verdict(), Verdict::Done { .. });
         let order = self.order.take().filter(|_| is_done);

@@ -110,7 +110,8 @@ impl Customer {
                 ..Order::default()
             };
             for &event in life {
-                // Finish the first order in any case, so that a round on a slow machine has every kind of call.
+                // Finish the first order in any case, so that a round on a slow machine has every
+                // kind of call.
                 if count > 0 && self.is_over() {
                     return;
                 }
@@ -123,7 +124,8 @@ impl Customer {
 
     /// Makes the calls for an event. Returns whether the order goes on.
     ///
-    /// NOTE: an order must end at an unknown outcome. The invariant relies on one call of an order at a time.
+    /// NOTE: an order must end at an unknown outcome. The invariant relies on one call of an order
+    /// at a time.
     async fn handle(&mut self, event: Event) -> bool {
         match event {
             CartChanged(seconds) => self.change_cart(seconds).await,
@@ -137,8 +139,8 @@ impl Customer {
         }
     }
 
-    /// Sets a new cart. If the cart lacks stock, books a delivery and tries again, because other buyers keep the
-    /// records sold out.
+    /// Sets a new cart. If the cart lacks stock, books a delivery and tries again, because other
+    /// buyers keep the records sold out.
     async fn change_cart(&mut self, seconds: u32) -> bool {
         let lines = self.rng.random_range(1..=2);
         let variants = (1..=self.variants).sample(&mut self.rng, lines);
@@ -188,7 +190,8 @@ impl Customer {
         }
     }
 
-    /// Sends another payment under the id of the first. It must get this rejection, or else the first response.
+    /// Sends another payment under the id of the first. It must get this rejection, or else the
+    /// first response.
     ///
     /// The request is not recorded, so any log entry of it counts against the first payment.
     async fn pay_again(&mut self, reference: &str, rejection: Option<&str>) -> bool {

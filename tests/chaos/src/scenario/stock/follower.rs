@@ -10,7 +10,8 @@ use super::Counter;
 use crate::instance::Key;
 use crate::record::Record;
 
-/// Reads all changes for ever. Each record must begin with version 0, and no change may be missing or come twice.
+/// Reads all changes for ever. Each record must begin with version 0, and no change may be missing
+/// or come twice.
 pub(super) async fn follow(counters: Arc<[Counter]>, record: Arc<Record>) {
     let (mut cursor, mut next) = ("0".to_owned(), BTreeMap::new());
     for counter in counters.iter().cycle() {

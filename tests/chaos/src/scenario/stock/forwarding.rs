@@ -1,5 +1,5 @@
-//! Counts the requests that instances forward to the writer. A writer must be elected before the first fault, and again
-//! after the last one, because the lock nodes have a quorum at both times.
+//! Counts the requests that instances forward to the writer. A writer must be elected before the
+//! first fault, and again after the last one, because the lock nodes have a quorum at both times.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use crate::record::Record;
 /// The requests that an instance has received from the others.
 const RECEIVED: &str = r#"stock_forwarded_total{direction="received"}"#;
 
-/// How long an election may take. Restarted nodes do not vote at first, and a writer that has resigned waits.
+/// How long an election may take. Restarted nodes do not vote at first, and a writer that has
+/// resigned waits.
 const ELECTION: Duration = Duration::from_secs(15);
 
 /// The count of forwarded requests, from the time before the first fault.
@@ -31,7 +32,8 @@ impl Forwarding {
         Ok(Self { before_faults })
     }
 
-    /// Waits for another forwarded request, and adds the counts to the report. Call it after the last fault.
+    /// Waits for another forwarded request, and adds the counts to the report. Call it after the
+    /// last fault.
     pub(super) async fn end(self, counters: &[Counter], record: &Record) -> anyhow::Result<()> {
         let until_last_fault = total(counters, RECEIVED).await?;
         let all = wait_for_more(until_last_fault, counters).await?;

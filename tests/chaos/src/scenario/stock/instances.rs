@@ -20,7 +20,8 @@ use crate::scenario::world::urls_of;
 /// An instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Instance {
-    /// A repository in a process of this suite, which can be paused at dangerous points. Its leases are short.
+    /// A repository in a process of this suite, which can be paused at dangerous points. Its leases
+    /// are short.
     Bare(Kind),
     /// `stock serve` with this repository, over HTTP.
     Service(&'static str),

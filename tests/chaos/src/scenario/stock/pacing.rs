@@ -1,7 +1,7 @@
 //! Carries out a plan so that each fault meets working instances.
 //!
-//! A restart of the database can take longer than the planned pause. At their planned times, all later faults would
-//! follow each other at once, and none would meet a transaction.
+//! A restart of the database can take longer than the planned pause. At their planned times, all
+//! later faults would follow each other at once, and none would meet a transaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,9 +13,11 @@ use crate::invariants::recovery::work_until;
 use crate::plan::{self, Step};
 use crate::record::Record;
 
-/// Carries out one step at a time. The planned pause before a step begins when an operation has succeeded again.
+/// Carries out one step at a time. The planned pause before a step begins when an operation has
+/// succeeded again.
 ///
-/// That delays the plan. So a fault that would last beyond `until` is left out, unless it is the first of its name.
+/// That delays the plan. So a fault that would last beyond `until` is left out, unless it is the
+/// first of its name.
 pub(super) async fn carry_out(
     mut steps: Vec<Step>,
     until: Instant,

@@ -13,7 +13,8 @@ use crate::record::Record;
 /// How long the page waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Reads the variants in turn, for ever. A cached record may be stale, but never older than in an earlier read.
+/// Reads the variants in turn, for ever. A cached record may be stale, but never older than in an
+/// earlier read.
 ///
 /// NOTE: the service must not be restarted, because the promise holds for one process.
 pub(super) async fn read(counter: Counter, variants: u64, record: Arc<Record>) {

@@ -28,10 +28,11 @@ const PASSING: [&str; 7] = [
     "store_conflict",
 ];
 
-/// Repeats a request until there is a definite answer, or no use in asking. It goes to the counter `first` first.
+/// Repeats a request until there is a definite answer, or no use in asking. It goes to the counter
+/// `first` first.
 ///
-/// A checkout also retries after a temporary error, as the manual advises. Other buyers take that error as a rejection,
-/// so that the invariants check that it has changed nothing.
+/// A checkout also retries after a temporary error, as the manual advises. Other buyers take that
+/// error as a rejection, so that the invariants check that it has changed nothing.
 pub(super) async fn carry_through(
     buyer: u64,
     question: Question,

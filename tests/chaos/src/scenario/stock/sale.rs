@@ -24,8 +24,8 @@ pub(crate) const RECORDS: u64 = 8;
 /// How many buyers go on with a shop's other business during the sale.
 pub(super) const SHOPS: u64 = 4;
 
-/// Orders mixed baskets at one instance. Pays two of three orders, with their lines or without, and refunds those that
-/// lack the hot variant, so that the others never sell out.
+/// Orders mixed baskets at one instance. Pays two of three orders, with their lines or without, and
+/// refunds those that lack the hot variant, so that the others never sell out.
 pub(super) async fn rush(
     buyer: u64,
     seed: u64,

@@ -1,4 +1,5 @@
-//! A shop that moves whole orders and writes units off. It sends each request to two instances at once.
+//! A shop that moves whole orders and writes units off. It sends each request to two instances at
+//! once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -117,7 +118,8 @@ impl Shop {
         }
     }
 
-    /// Every fourth shop changes single records, which need leases. The others go on while a dead instance has one.
+    /// Every fourth shop changes single records, which need leases. The others go on while a dead
+    /// instance has one.
     fn records_at_once(&self) -> usize {
         if self.number % 4 == 3 { 1 } else { 2 }
     }
@@ -163,8 +165,8 @@ impl Shop {
         format!("{}-{}-{}", self.seed, self.number, self.asked)
     }
 
-    /// Sends a request to two instances. Returns whether it was carried out, as soon as that is known. So the slower
-    /// twin may arrive after later requests of its order.
+    /// Sends a request to two instances. Returns whether it was carried out, as soon as that is
+    /// known. So the slower twin may arrive after later requests of its order.
     async fn send_twice(&mut self, question: Question) -> bool {
         let (done, is_done) = oneshot::channel();
         let twins = self.twins.clone();

@@ -78,7 +78,8 @@ impl Twins {
     }
 }
 
-/// The twin with the smaller rank has the outcome of both. A request counts as refused only if both were.
+/// The twin with the smaller rank has the outcome of both. A request counts as refused only if both
+/// were.
 fn rank(op: &Op) -> u8 {
     match op.verdict() {
         Verdict::Done { .. } => 0,

@@ -19,7 +19,8 @@ use crate::record::Record;
 /// How long an election may take. The lease of a dead writer lasts ten seconds.
 const ELECTION: Duration = Duration::from_secs(30);
 
-/// How long a lock node may take to name the holder, and a delivery to be booked before its fault ends.
+/// How long a lock node may take to name the holder, and a delivery to be booked before its fault
+/// ends.
 const MOMENT: Duration = Duration::from_millis(700);
 
 /// The units of a delivery. They sell out before the next fault.
@@ -79,8 +80,8 @@ pub(crate) enum How {
 pub(crate) enum Restock {
     /// The fault meets a running sale.
     Before,
-    /// The other instances refuse buyers during the fault. The writer comes back to new units, and to the forwarded
-    /// messages of these requests.
+    /// The other instances refuse buyers during the fault. The writer comes back to new units, and
+    /// to the forwarded messages of these requests.
     AtTheEnd,
 }
 

@@ -51,7 +51,8 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Starts the clients of the node at `url`. Returns when the residents have had their first lock.
+    /// Starts the clients of the node at `url`. Returns when the residents have had their first
+    /// lock.
     pub(super) async fn start(
         round: &Round<'_>,
         url: &str,
@@ -129,7 +130,8 @@ impl Clients {
     }
 }
 
-/// Starts one process after another. Most live for less than a second, and some wait out a restart guard.
+/// Starts one process after another. Most live for less than a second, and some wait out a restart
+/// guard.
 async fn come_and_go(
     program: PathBuf,
     first: Orders,

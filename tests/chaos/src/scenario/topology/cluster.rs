@@ -25,7 +25,8 @@ enum Kind {
     Freeze,
 }
 
-/// Runs series of one episode of each kind, until the time is over. All episodes of a series concern the slot of one lock.
+/// Runs series of one episode of each kind, until the time is over. All episodes of a series
+/// concern the slot of one lock.
 pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
     let members = Arc::new(Members::start().await?);
     let clients = Clients::start(&round, &members.url, false).await?;

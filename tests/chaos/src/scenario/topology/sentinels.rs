@@ -1,7 +1,7 @@
 //! `lock-sentinel`: a primary, two replicas and three Sentinels.
 //!
-//! In each episode the primary fails or is replaced. Meanwhile one Sentinel fails, a client is paused, and the servers
-//! forget their scripts.
+//! In each episode the primary fails or is replaced. Meanwhile one Sentinel fails, a client is
+//! paused, and the servers forget their scripts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +22,15 @@ use crate::faults::until;
 use crate::plan;
 use crate::scenario::locks::TTL;
 
-/// Lets the Sentinels act within seconds. They still demote an old primary only after eight seconds. Redis 6.2 rejects the
-/// second command, and is then only slower.
+/// Lets the Sentinels act within seconds. They still demote an old primary only after eight
+/// seconds. Redis 6.2 rejects the second command, and is then only slower.
 const HASTE: [&str; 2] = [
     "SENTINEL SET locks down-after-milliseconds 1000 failover-timeout 3000",
     "SENTINEL DEBUG info-period 1000 tilt-period 1000",
 ];
 
-/// When the fault of the primary begins in its episode. The fault of a Sentinel is in place by then.
+/// When the fault of the primary begins in its episode. The fault of a Sentinel is in place by
+/// then.
 const HEAD: Duration = Duration::from_millis(300);
 
 /// The faults of one episode.
@@ -37,7 +38,8 @@ const HEAD: Duration = Duration::from_millis(300);
 struct Troubles {
     of_primary: PrimaryTrouble,
     of_sentinel: SentinelTrouble,
-    /// Whether the replicas get no writes, from one ttl before the fault of the primary on. They then have no lock at all.
+    /// Whether the replicas get no writes, from one ttl before the fault of the primary on. They
+    /// then have no lock at all.
     replicas_lag: bool,
 }
 
@@ -157,7 +159,8 @@ fn episode(
     episode
 }
 
-/// Waits until the Sentinels agree on a primary that has a replica, and know all servers. Returns the primary's number.
+/// Waits until the Sentinels agree on a primary that has a replica, and know all servers. Returns
+/// the primary's number.
 async fn recovered(group: &SentinelGroup) -> anyhow::Result<usize> {
     for sentinel in &group.sentinels {
         for command in HASTE {
@@ -169,7 +172,8 @@ async fn recovered(group: &SentinelGroup) -> anyhow::Result<usize> {
             return false;
         };
         for (number, sentinel) in group.sentinels.iter().enumerate() {
-            // A leader that is reset would name the old primary with the new epoch, and never agree again.
+            // A leader that is reset would name the old primary with the new epoch, and never agree
+            // again.
             if group.named_by(number).await != Some(primary) || sentinel.leads_failover().await {
                 return false;
             }

@@ -76,7 +76,8 @@ impl Watchdog {
         self.command
     }
 
-    /// Whether the command may have run. A watchdog that has died may have started it without a report.
+    /// Whether the command may have run. A watchdog that has died may have started it without a
+    /// report.
     pub(crate) fn may_have_started(&self) -> bool {
         self.command.is_some() || self.has_died
     }

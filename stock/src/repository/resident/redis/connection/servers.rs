@@ -7,7 +7,8 @@ use testkit::{RedisServer, eventually};
 
 use super::Connector;
 
-/// Once a command has got its response on a new connection, nothing can arrive on the old one any more.
+/// Once a command has got its response on a new connection, nothing can arrive on the old one any
+/// more.
 #[tokio::test]
 async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
     let redis = RedisServer::start().await.unwrap();
@@ -29,7 +30,8 @@ async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
     assert_eq!(connector.get().await.unwrap().number, new.number);
 }
 
-/// The client notices the end of a server before it sends anything. That tells a rejection from an unknown outcome.
+/// The client notices the end of a server before it sends anything. That tells a rejection from an
+/// unknown outcome.
 #[tokio::test]
 async fn a_connection_to_a_killed_redis_server_is_not_reused() {
     let redis = RedisServer::start().await.unwrap();

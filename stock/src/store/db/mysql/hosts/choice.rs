@@ -1,8 +1,10 @@
-//! Decides which of several hosts an instance uses, without I/O. Hosts are named by their place in the URL.
+//! Decides which of several hosts an instance uses, without I/O. Hosts are named by their place in
+//! the URL.
 //!
-//! An instance stays on its writer while that host takes writes. A replica that becomes writable after the writer has
-//! failed was promoted, and is used at once. A host that takes writes *beside* another one is a *rival* of that host. It
-//! may have been promoted early, but it may also be an operator's mistake. So it must pass [`Chooser::doubt`].
+//! An instance stays on its writer while that host takes writes. A replica that becomes writable
+//! after the writer has failed was promoted, and is used at once. A host that takes writes *beside*
+//! another one is a *rival* of that host. It may have been promoted early, but it may also be an
+//! operator's mistake. So it must pass [`Chooser::doubt`].
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -106,8 +108,9 @@ impl Chooser {
         self.choose();
     }
 
-    /// The writer has confirmed that it still takes writes, so any other writable host outside its cluster is a rival.
-    /// Without this confirmation, the other host could be the result of a normal failover.
+    /// The writer has confirmed that it still takes writes, so any other writable host outside its
+    /// cluster is a rival. Without this confirmation, the other host could be the result of a
+    /// normal failover.
     fn confirm(&mut self, writer: usize) {
         let name = self.hosts[writer].writes_as().cloned();
         for host in &mut self.hosts {
@@ -163,8 +166,8 @@ impl Chooser {
         }
     }
 
-    /// The choice among the hosts that take writes. Of a Galera cluster, it is the first node that is synced, or else the
-    /// first donor.
+    /// The choice among the hosts that take writes. Of a Galera cluster, it is the first node that
+    /// is synced, or else the first donor.
     fn writer(&self) -> Option<Choice> {
         let incumbent = self.incumbent();
         let writers: Vec<_> = self
@@ -184,15 +187,17 @@ impl Chooser {
         Some(Choice::Writer { host, status })
     }
 
-    /// The name of the last writer, if it takes writes and keeps its place against other hosts that do.
+    /// The name of the last writer, if it takes writes and keeps its place against other hosts that
+    /// do.
     fn incumbent(&self) -> Option<&String> {
         let (writer, name) = self.last_writer.as_ref()?;
         let keeps_place = self.writer_is_up() && (self.is_settled || self.may_return(*writer));
         keeps_place.then_some(name)
     }
 
-    /// Whether the last writer can go on beside its rivals after an outage. It cannot if other instances may have moved to
-    /// one of them, or if one of them has got changes that the writer lacks.
+    /// Whether the last writer can go on beside its rivals after an outage. It cannot if other
+    /// instances may have moved to one of them, or if one of them has got changes that the writer
+    /// lacks.
     fn may_return(&self, writer: usize) -> bool {
         let this = &self.hosts[writer];
         let is_no_successor = |host: &Host| {
@@ -201,7 +206,8 @@ impl Chooser {
         };
         let others = self.candidates().map(|(host, _)| &self.hosts[host]);
         let others = Vec::from_iter(others.filter(|host| !host.is_one_with(this)));
-        // A writer that replicates gets the changes of a rival, so its log cannot show that others sell there.
+        // A writer that replicates gets the changes of a rival, so its log cannot show that others
+        // sell there.
         this.replication != Replication::Running
             && this.is_complete()
             && !others.is_empty()
@@ -217,7 +223,8 @@ impl Chooser {
         let mut rivals = this.rivals.iter();
         let doubt = rivals.find_map(|rival| self.doubt_beside(this, *rival));
         doubt.or_else(|| {
-            // A replica can restart writable during an outage of the writer. Then the two were never seen side by side.
+            // A replica can restart writable during an outage of the writer. Then the two were
+            // never seen side by side.
             let writer = &self.hosts[self.last_writer.as_ref()?.0];
             let has_restarted = !this.was_replica && writer.writing != Writing::SteppedDown;
             (has_restarted && this.follows(writer)).then_some(Doubt::Replicates)
@@ -231,9 +238,11 @@ impl Chooser {
             _ if host.is_one_with(other) => None,
             Writing::Possible => Some(Doubt::OtherHostMayWrite),
             ended if self.is_last_writer(rival) => self.doubt_as_successor(host, ended),
-            // The instance has used neither host, so either may be the outdated one. The operator has now named it.
+            // The instance has used neither host, so either may be the outdated one. The operator
+            // has now named it.
             Writing::SteppedDown => None,
-            // The other host may have been stopped as the outdated one, but it may also be the primary in a restart.
+            // The other host may have been stopped as the outdated one, but it may also be the
+            // primary in a restart.
             Writing::Interrupted if host.follows(other) => Some(Doubt::Replicates),
             Writing::Interrupted => self.doubt_of_log(host),
         }
@@ -255,7 +264,8 @@ impl Chooser {
         (!host.has_all(&self.seen())).then_some(Doubt::MayLackChanges)
     }
 
-    /// The latest changes that this instance has seen. A host that has these has the earlier ones too.
+    /// The latest changes that this instance has seen. A host that has these has the earlier ones
+    /// too.
     fn seen(&self) -> Vec<EntryId> {
         let hosts = self.hosts.iter().enumerate();
         let in_use =
@@ -264,7 +274,8 @@ impl Chooser {
         self.commits.iter().chain(newest).cloned().collect()
     }
 
-    /// The host for reads while none takes writes. An instance keeps its host, because a replica may have older records.
+    /// The host for reads while none takes writes. An instance keeps its host, because a replica
+    /// may have older records.
     fn reader(&self) -> Option<Choice> {
         let mut readers = self.with_role(Role::ReadOnly);
         let (host, status) = match &self.choice {

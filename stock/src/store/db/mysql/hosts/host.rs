@@ -34,18 +34,20 @@ pub(super) struct Host {
     report: Option<Report>,
     responds: bool,
     pub(super) writing: Writing,
-    /// Whether it was read-only, and has responded to each check since. Then an operator or an election has made it
-    /// writable, and not a restart.
+    /// Whether it was read-only, and has responded to each check since. Then an operator or an
+    /// election has made it writable, and not a restart.
     pub(super) was_replica: bool,
     /// The hosts beside which it has taken writes since it was last read-only.
     pub(super) rivals: BTreeSet<usize>,
-    /// Whether the instance has written to it, and later to another host. That ends when it is read-only.
+    /// Whether the instance has written to it, and later to another host. That ends when it is
+    /// read-only.
     pub(super) is_former_primary: bool,
     /// Its replication when it last took writes.
     pub(super) replication: Replication,
     /// The newest log entry that it has reported.
     pub(super) newest: Option<EntryId>,
-    /// Whether `newest` has appeared while the instance had no host for writes. Other instances may sell here.
+    /// Whether `newest` has appeared while the instance had no host for writes. Other instances
+    /// may sell here.
     pub(super) has_new_entry: bool,
 }
 
@@ -115,7 +117,8 @@ impl Host {
         both.any(|(this, that)| this.status.name == that.status.name)
     }
 
-    /// Whether it replicates, and `other` did not. In a ring of two both replicate, so neither follows the other.
+    /// Whether it replicates, and `other` did not. In a ring of two both replicate, so neither
+    /// follows the other.
     pub(super) fn follows(&self, other: &Self) -> bool {
         self.replication == Replication::Running && other.replication != Replication::Running
     }
@@ -126,8 +129,8 @@ impl Host {
         entries.iter().all(|entry| found.contains(entry))
     }
 
-    /// Whether its latest response has shown all entries that the check looked for. A host whose log could not be read is
-    /// neither complete nor incomplete.
+    /// Whether its latest response has shown all entries that the check looked for. A host whose
+    /// log could not be read is neither complete nor incomplete.
     pub(super) fn is_complete(&self) -> bool {
         self.log().is_some_and(|log| !log.is_incomplete)
     }

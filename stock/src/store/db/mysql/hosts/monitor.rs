@@ -24,13 +24,16 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A host that needs longer for a check counts as silent.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// A host that is silent for this long counts as stopped. Until then, other instances may still use it.
+/// A host that is silent for this long counts as stopped. Until then, other instances may still use
+/// it.
 const SPLIT_BRAIN_GRACE: Duration = Duration::from_secs(5);
 
-/// Has a connection of its own. A restart of the server breaks the connection, so it is always noticed.
+/// Has a connection of its own. A restart of the server breaks the connection, so it is always
+/// noticed.
 pub(super) struct Monitor {
     pub(super) host: usize,
-    /// Since when the host has said nothing, not even an error. A host that rejects this instance may serve others.
+    /// Since when the host has said nothing, not even an error. A host that rejects this instance
+    /// may serve others.
     silent_since: Option<Instant>,
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
@@ -70,8 +73,9 @@ impl Monitor {
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(began));
         let host = address(&self.options);
         self.backoff.note(report.as_ref().err());
-        // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS handshake, because a
-        // host that was down can come back with a wrong certificate. Only such a rejection lengthens the backoff's pause.
+        // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS
+        // handshake, because a host that was down can come back with a wrong certificate. Only such
+        // a rejection lengthens the backoff's pause.
         if let Err(error) = &report
             && (!self.is_failing || self.backoff.pause() > CHECK_INTERVAL)
         {
@@ -96,7 +100,8 @@ impl Monitor {
         let mut report = within(CHECK_TIMEOUT, Report::of(&mut connection)).await?;
         let read = timeout(CHECK_TIMEOUT, report.read_log(&mut connection, wanted));
         let Ok(read) = read.await else {
-            // The host has either just frozen, or only its log is slow, as on a group's new primary. Ask again to tell which.
+            // The host has either just frozen, or only its log is slow, as on a group's new
+            // primary. Ask again to tell which.
             return self.report_without_log().await;
         };
         read?;

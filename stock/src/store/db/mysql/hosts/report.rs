@@ -1,4 +1,5 @@
-//! Reads what the choice of a host depends on: its role, whether it replicates, and which changes it has.
+//! Reads what the choice of a host depends on: its role, whether it replicates, and which changes
+//! it has.
 
 use sqlx::mysql::{MySqlConnection, MySqlRow};
 use sqlx::{AssertSqlSafe, Executor as _, Row as _};
@@ -9,14 +10,16 @@ use crate::store::db::mysql::status::{Role, Status};
 use crate::store::db::mysql::topology::variables;
 use crate::timing::select_within;
 
-/// MariaDB counts the threads that apply changes. They keep running while the primary is down. MySQL returns no row.
+/// MariaDB counts the threads that apply changes. They keep running while the primary is down.
+/// MySQL returns no row.
 const APPLIERS_OF_MARIADB: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
 
 /// Needs an optional grant.
 const APPLIERS_OF_MYSQL: &str =
     "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'";
 
-/// Each read of the log has a time limit, so that a host with a locked table does not count as silent.
+/// Each read of the log has a time limit, so that a host with a locked table does not count as
+/// silent.
 const ENTRIES: &str = concat!(
     select_within!(short),
     "stock_id, version, request_id FROM product_stock_logs"
@@ -71,7 +74,8 @@ impl Report {
 
     /// Reads the newest log entry, and looks for the `wanted` ones.
     ///
-    /// NOTE: the log must be read after the status. Then the newest entry of a read-only primary is its last one.
+    /// NOTE: the log must be read after the status. Then the newest entry of a read-only primary is
+    /// its last one.
     pub(super) async fn read_log(
         &mut self,
         connection: &mut MySqlConnection,
@@ -89,7 +93,8 @@ async fn replication(
     connection: &mut MySqlConnection,
     status: &Status,
 ) -> Result<Replication, sqlx::Error> {
-    // A member of a group always applies the group's changes. It takes writes because it was elected.
+    // A member of a group always applies the group's changes. It takes writes because it was
+    // elected.
     if status.group.is_some() {
         return Ok(Replication::Stopped);
     }
@@ -176,7 +181,8 @@ fn entry(row: &MySqlRow) -> Result<EntryId, sqlx::Error> {
     })
 }
 
-/// Returns `None` if the server has responded with an error, such as a missing grant or a time limit.
+/// Returns `None` if the server has responded with an error, such as a missing grant or a time
+/// limit.
 fn unless_rejected<T>(result: Result<T, sqlx::Error>) -> Result<Option<T>, sqlx::Error> {
     match result {
         Err(sqlx::Error::Database(_)) => Ok(None),

@@ -107,7 +107,8 @@ impl Model {
     }
 }
 
-/// The records of a line, each with the order's own units that the line can take there. Those with most come first.
+/// The records of a line, each with the order's own units that the line can take there. Those with
+/// most come first.
 fn own_units(line: &Line, free: &BTreeMap<Key, u64>) -> Vec<(Key, u64)> {
     let warehouses = line.warehouses.iter().copied();
     let warehouses = warehouses.chain(line.warehouses.is_empty().then_some(0));

@@ -37,8 +37,9 @@ pub(super) fn stale(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step
     )
 }
 
-/// The same faults every time, repeated if there is more time. The killed instance stays down for longer than its lease
-/// of ten seconds. So the others can continue within five seconds after its return.
+/// The same faults every time, repeated if there is more time. The killed instance stays down for
+/// longer than its lease of ten seconds. So the others can continue within five seconds after its
+/// return.
 pub(super) fn headline(world: &StockWorld, _seed: u64, length: Duration) -> Vec<Step> {
     let member = |number: usize, how| MemberFault {
         member: world.instances[number].clone(),
@@ -138,7 +139,8 @@ pub(super) fn kill_in_commit(world: &StockWorld) -> Step {
     }
 }
 
-/// An instance is killed early, because its leases last ten seconds. Then the others have its work to do.
+/// An instance is killed early, because its leases last ten seconds. Then the others have its work
+/// to do.
 pub(super) fn holds(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
     let menu = [
         database_faults(world, 10..=400, DatabaseHow::Kill),
@@ -176,7 +178,8 @@ pub(super) fn resident(world: &StockWorld, seed: u64, length: Duration) -> Vec<S
 }
 
 pub(super) fn forgetful(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
-    // Each fault excuses lost orders of the two seconds before it. Without a quiet start, almost all would be excused.
+    // Each fault excuses lost orders of the two seconds before it. Without a quiet start, almost
+    // all would be excused.
     let quiet = 3 * SECOND;
     let steps = random(
         seed,
@@ -220,8 +223,8 @@ pub(super) fn cut(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> 
     steps
 }
 
-/// Holds back the next statement of each transaction, and then resets the connections. A COMMIT among these statements
-/// never arrives.
+/// Holds back the next statement of each transaction, and then resets the connections. A COMMIT
+/// among these statements never arrives.
 pub(super) fn cut_commit(world: &StockWorld) -> Step {
     let fault = LinkFault {
         links: world.link.iter().cloned().collect(),

@@ -9,7 +9,8 @@ use crate::plan::Step;
 use crate::scenario::stock::StockWorld;
 use crate::scenario::stock::writer::{How, Restock, WriterFault};
 
-/// The faults of the writer, each with the second of its start. Each lasts long enough for the writer to be passed over.
+/// The faults of the writer, each with the second of its start. Each lasts long enough for the
+/// writer to be passed over.
 const WRITER: [(u32, How, Restock); 8] = [
     (3, How::CutOffFromDatabase, Restock::AtTheEnd),
     (9, How::Frozen, Restock::Before),
@@ -21,7 +22,8 @@ const WRITER: [(u32, How, Restock); 8] = [
     (40, How::Killed, Restock::Before),
 ];
 
-/// The same steps every time. Lock nodes fail meanwhile: a minority, a majority, and the data of all.
+/// The same steps every time. Lock nodes fail meanwhile: a minority, a majority, and the data of
+/// all.
 pub(super) fn plan(world: &StockWorld, _seed: u64, _length: Duration) -> Vec<Step> {
     let mut steps = Vec::new();
     for (second, how, restock) in WRITER {

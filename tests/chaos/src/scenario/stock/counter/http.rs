@@ -99,7 +99,8 @@ impl Http {
         })
     }
 
-    /// Another client of the same service, with separate connections. It knows only the present process.
+    /// Another client of the same service, with separate connections. It knows only the present
+    /// process.
     pub(crate) fn like(&self) -> anyhow::Result<Self> {
         let url = self
             .url
@@ -166,7 +167,8 @@ impl Http {
         asked.is_ok_and(|response| response.status() == StatusCode::OK)
     }
 
-    /// Gives a variant the SKU by which a checkout names it. `stock` is the present stock of its record.
+    /// Gives a variant the SKU by which a checkout names it. `stock` is the present stock of its
+    /// record.
     pub(crate) async fn give_sku(&self, variant: u64, stock: u64) -> anyhow::Result<()> {
         let record =
             json!({"sku": sku(variant), "variant_id": variant, "product_id": 1, "stock": stock});
@@ -225,7 +227,8 @@ impl Http {
         })
     }
 
-    /// A single change has its own path. The other value says whether it is the path for several changes.
+    /// A single change has its own path. The other value says whether it is the path for several
+    /// changes.
     fn change(&self, id: &str, parts: &[Part]) -> anyhow::Result<(RequestBuilder, bool)> {
         if let [part] = parts {
             let place = format!("/v1/stocks/{}/{}", part.key, part.operation);

@@ -1,7 +1,8 @@
 //! A seeded test of the choice of hosts. `TEST_SEED` repeats a run.
 //!
-//! Random events come first, and `world` judges each move of the instance. Then the operator repairs the servers, and
-//! follows one of the manual's procedures. After that, the instance must sell on the right host.
+//! Random events come first, and `world` judges each move of the instance. Then the operator
+//! repairs the servers, and follows one of the manual's procedures. After that, the instance must
+//! sell on the right host.
 
 mod server;
 mod world;
@@ -98,7 +99,8 @@ impl World {
         }
     }
 
-    /// Makes all hosts read-only, and then the instance's primary the only writable one, with the others as its replicas.
+    /// Makes all hosts read-only, and then the instance's primary the only writable one, with the
+    /// others as its replicas.
     fn repair(&mut self) {
         for host in 0..self.servers.len() {
             self.undergo(Event::StartReadOnly, host);

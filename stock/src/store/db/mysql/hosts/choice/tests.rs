@@ -1,9 +1,10 @@
 //! Each history is a list of steps: the hosts, and the choice that follows.
 //!
-//! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `x` has been silent for the grace.
-//! `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is joining, and `H` a node of another cluster.
-//! `F` takes writes and replicates, and `U` takes writes and does not show whether it replicates.
-//! Their logs are empty. `A` and `B` are like `W`, and have one entry each. The log of `?` cannot be read.
+//! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `x` has been
+//! silent for the grace. `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is
+//! joining, and `H` a node of another cluster. `F` takes writes and replicates, and `U` takes
+//! writes and does not show whether it replicates. Their logs are empty. `A` and `B` are like `W`,
+//! and have one entry each. The log of `?` cannot be read.
 
 use super::*;
 use crate::domain::request::RequestId;
@@ -106,22 +107,24 @@ fn failover_works_if_the_replica_is_promoted_just_before_the_primary_goes_silent
 fn a_replica_promoted_beside_a_live_primary_is_used_once_the_primary_is_gone() {
     let promoted = [("Wr", "write 0"), ("WW", "write 0"), ("WW", "write 0")];
     for rest in [
-        // The old primary stops, and later comes back writable. The instance must stay on the promoted replica.
+        // The old primary stops, and later comes back writable. The instance must stay on the
+        // promoted replica.
         &[
             ("-W", "write 0"),
             ("xW", "write 1"),
             ("WW", "write 1"),
             ("Wx", "write 1"),
         ][..],
-        // The old primary restarts read-only within the grace period, so the instance moves to the promoted replica.
+        // The old primary restarts read-only within the grace period, so the instance moves to the
+        // promoted replica.
         &[("-W", "write 0"), ("rW", "write 1")],
         &[
             ("-W", "write 0"),
             ("WW", "neither [0, 1]"),
             ("xW", "write 1"),
         ],
-        // The promoted replica was unreachable in between, so it may be a former primary. The instance must not move to
-        // it.
+        // The promoted replica was unreachable in between, so it may be a former primary. The
+        // instance must not move to it.
         &[("W-", "write 0"), ("WW", "write 0"), ("xW", "write 0")],
     ] {
         assert_history(&[&promoted, rest].concat());
@@ -236,7 +239,8 @@ fn the_failure_of_another_host_does_not_move_writes_off_the_primary() {
         ("WWr", "write 0"),
         ("-Wx", "write 0"),
     ]);
-    // An instance that starts after the failover must not move to the old primary when that host returns.
+    // An instance that starts after the failover must not move to the old primary when that host
+    // returns.
     assert_history(&[("-W", "write 1"), ("WW", "write 1"), ("Wx", "write 1")]);
 }
 
@@ -274,7 +278,8 @@ fn a_former_primary_gets_writes_again_only_after_it_was_seen_read_only() {
         ("r-", "write 1"),
         ("W-", "write 0"),
     ]);
-    // Host 0 has restarted read-only, and is then made writable beside host 1. The instance must stay on host 1.
+    // Host 0 has restarted read-only, and is then made writable beside host 1. The instance must
+    // stay on host 1.
     assert_history(&[("rW", "write 1"), ("WW", "write 1"), ("W-", "write 1")]);
     // An instance that starts after the failover must never write to the former primary, host 0.
     assert_history(&[
@@ -303,11 +308,11 @@ fn a_former_primary_gets_no_writes_when_its_successor_becomes_read_only() {
         ("WW", "write 1"),
         ("Wr", "write 0"),
     ]);
-    // This instance starts after a failover from host 0 to host 1. When host 0 returns writable, the instance must not
-    // write to it, even after host 1 has become read-only.
+    // This instance starts after a failover from host 0 to host 1. When host 0 returns writable,
+    // the instance must not write to it, even after host 1 has become read-only.
     assert_history(&[("-W", "write 1"), ("WW", "write 1"), ("Wr", "read 1")]);
-    // Host 0 is demoted to a replica, stops, and restarts writable. The instance must not write to it, even after host
-    // 1 has become read-only.
+    // Host 0 is demoted to a replica, stops, and restarts writable. The instance must not write to
+    // it, even after host 1 has become read-only.
     assert_history(&[
         ("Wr", "write 0"),
         ("rW", "write 1"),

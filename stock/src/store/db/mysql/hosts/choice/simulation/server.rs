@@ -47,7 +47,8 @@ impl Server {
         entry
     }
 
-    /// Applies the changes of its source. A change of its own under the same version ends the replication.
+    /// Applies the changes of its source. A change of its own under the same version ends the
+    /// replication.
     pub(super) fn apply(&mut self, source: &[EntryId]) {
         if source.starts_with(&self.log) {
             self.log = source.to_vec();

@@ -1,4 +1,5 @@
-//! Some servers, an instance that checks them, and an observer who judges each move of the instance.
+//! Some servers, an instance that checks them, and an observer who judges each move of the
+//! instance.
 
 use super::server::Server;
 use crate::store::db::commits::EntryId;
@@ -35,7 +36,8 @@ struct Monitor {
     is_broken: bool,
     /// The server at the latest check, unless that has failed.
     latest: Option<Server>,
-    /// Whether it took writes, and a later check showed that the primary did too. That ends when it is read-only.
+    /// Whether it took writes, and a later check showed that the primary did too. That ends when
+    /// it is read-only.
     was_beside_primary: bool,
 }
 

@@ -112,8 +112,8 @@ impl Local {
 
     /// Raises the minimum version of a record, and drops the cached record if it is older.
     ///
-    /// For example, another instance announces version 7 while a slow query here has read version
-    /// 6. The minimum keeps version 6 out of the cache when the query returns.
+    /// For example, another instance announces version 7 while a slow query here has read
+    /// version 6. The minimum keeps version 6 out of the cache when the query returns.
     pub(super) fn raise(&self, key: StockKey, version: u64) {
         let now = Instant::now();
         let mut known = self.known.lock();

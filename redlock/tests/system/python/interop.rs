@@ -1,7 +1,7 @@
 //! Our locks and those of other languages exclude each other on the same nodes.
 //!
-//! Needs a Python interpreter in `TESTKIT_PYTHON` with pottery and redlock-py. `cargo xtask test
-//! --long` installs it.
+//! Needs a Python interpreter in `TESTKIT_PYTHON` with pottery and redlock-py.
+//! `cargo xtask test --long` installs it.
 
 use std::process::Command;
 

@@ -25,8 +25,8 @@ pub(crate) mod topologies;
 pub(crate) mod users;
 
 pub(crate) use self::managers::{
-    LONG_TTL, NODE_TIMEOUT, connected, count_lost, failures, impatient, long_lived, over, renewed,
-    status, take_many, unguarded, warm_up,
+    LONG_TTL, NODE_TIMEOUT, assert_quarantined_after_restart, connected, count_lost, extended_on,
+    failures, impatient, long_lived, over, renewed, status, take_many, unguarded, warm_up,
 };
 pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{

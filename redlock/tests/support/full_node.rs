@@ -3,7 +3,7 @@
 use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
-use crate::support::{SECOND, command, connected, lock_keys, renewed};
+use crate::support::{SECOND, command, connected, extended_on, lock_keys, renewed};
 
 /// Lets `server` reject writes for lack of memory.
 pub(crate) async fn fill(server: &RedisServer) {
@@ -24,8 +24,9 @@ pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
     leaving.release().await.unwrap();
     let readers = command(server, &["GET", "catalog"]).await;
     assert_eq!(readers.text().unwrap().lines().count(), 3, "{readers:?}");
-    for guard in [&writer, &staying] {
+    for (guard, key) in [(&writer, "order"), (&staying, "catalog")] {
         guard.renew_fast();
+        extended_on(server, key).await;
         renewed(guard).await;
     }
     assert!(writer.is_valid() && staying.is_valid());

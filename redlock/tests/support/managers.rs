@@ -1,12 +1,13 @@
 //! Lock managers for tests, and what they report.
 
-use std::time::Duration;
+use std::cell::Cell;
+use std::time::{Duration, Instant};
 
 use redlock::{Builder, Cause, Guard, LockError, NodeFailure, Redlock, RestartGuard};
-use testkit::RedisServer;
+use testkit::{RedisServer, Reply, Restart};
 use tokio::task::JoinSet;
 
-use crate::support::millis;
+use crate::support::{SECOND, command, millis};
 
 /// A ttl far above [`testkit::PATIENCE`]. If a key with this ttl is gone, a release has deleted it.
 pub(crate) const LONG_TTL: Duration = Duration::from_secs(600);
@@ -119,4 +120,50 @@ pub(crate) fn status(redlock: &Redlock, name: &str) -> Option<Cause> {
         .find(|(node, _)| node == name)
         .expect("a node of this manager")
         .1
+}
+
+/// Waits until `server` has extended `key`. A guard's validity shows only what the client believes.
+pub(crate) async fn extended_on(server: &RedisServer, key: &str) {
+    let time_left = async || match command(server, &["PTTL", key]).await {
+        Reply::Int(left) => left,
+        other => panic!("{other:?}"),
+    };
+    testkit::eventually(async || {
+        let before = time_left().await;
+        tokio::time::sleep(millis(20)).await;
+        before > 0 && time_left().await > before
+    })
+    .await;
+}
+
+/// Restarts the only server of `redlock`, whose `max_ttl` is a second. Checks that the node is in
+/// quarantine, and votes again long before the default quarantine would end.
+pub(crate) async fn assert_quarantined_after_restart(redlock: &Redlock, server: &RedisServer) {
+    let restart = async || {
+        let began = Instant::now();
+        server.restart(Restart::Empty).await.unwrap();
+        began
+    };
+    let restarted = Cell::new(restart().await);
+    testkit::eventually(async || match redlock.try_lock("job").await {
+        Err(LockError::Unavailable { nodes, .. }) => {
+            matches!(nodes[0].cause, Cause::Quarantined { .. })
+        }
+        Err(_) => false,
+        Ok(_guard) => {
+            // A stall can hide the whole quarantine. The test then needs another restart.
+            assert!(
+                restarted.get().elapsed() >= 2 * SECOND,
+                "the node votes at once"
+            );
+            restarted.set(restart().await);
+            false
+        }
+    })
+    .await;
+    assert!(
+        redlock.ready(10 * SECOND).await,
+        "{:?}",
+        redlock.node_status()
+    );
 }

@@ -183,6 +183,9 @@ impl Client {
 
     /// Polls `/readyz`, and returns the first answer that contains the text. On a busy machine, any
     /// single check of the database or the lock nodes can time out.
+    ///
+    /// The limit is half of the minute after which an instance makes a trial commit by itself. So
+    /// that commit cannot end the wait.
     pub(crate) async fn until_readyz_contains(&self, text: &str) -> Answer {
         let started = Instant::now();
         loop {
@@ -190,7 +193,10 @@ impl Client {
             if answer.body.to_string().contains(text) {
                 return answer;
             }
-            assert!(started.elapsed() < PATIENCE, "{text} is not in {answer:?}");
+            assert!(
+                started.elapsed() < PATIENCE / 2,
+                "{text} is not in {answer:?}"
+            );
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -8,7 +8,7 @@ use redlock::{Guard, LockState, LossReason, ReleaseError};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, command, lock_keys, millis, over, renewed, unguarded};
+use crate::support::{SECOND, command, extended_on, lock_keys, millis, over, renewed, unguarded};
 
 /// Servers, and the runtime that only the test needs.
 fn servers() -> (Runtime, Vec<RedisServer>) {
@@ -23,10 +23,9 @@ fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
     let redlock = over(&servers).build().unwrap();
     let guard = redlock.blocking_lock("job").unwrap();
     let other = over(&servers).wait(millis(200)).build().unwrap();
+    runtime.block_on(renewed(&guard));
     guard.renew_fast();
-    for _ in 0..2 {
-        runtime.block_on(renewed(&guard));
-    }
+    runtime.block_on(extended_on(&servers[0], "job"));
     assert!(guard.is_valid());
     let refused = other.blocking_lock("job").expect_err("it is held");
     assert!(refused.is_contended(), "{refused:?}");

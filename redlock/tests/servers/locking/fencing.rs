@@ -291,7 +291,6 @@ async fn counters_agree(servers: &[RedisServer]) -> bool {
 #[tokio::test]
 async fn differing_fencing_counters_cost_no_extra_command_after_their_write_back() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let started = std::time::Instant::now();
     let redlock = connected(&servers).await;
     command(
         &servers[0],
@@ -306,16 +305,16 @@ async fn differing_fencing_counters_cost_no_extra_command_after_their_write_back
         counters_agree(&servers).await
     })
     .await;
-    let before = scripts_run(&servers[1]).await;
-    redlock.lock("job").await.unwrap().release().await.unwrap();
-    assert!(redlock.close(PATIENCE).await);
-    let sent = scripts_run(&servers[1]).await - before;
-    // Every five seconds, a client tells the node its `max_ttl`.
-    let told = started.elapsed().as_secs() / 5;
-    assert!(
-        (2..=2 + told).contains(&sent),
-        "they agree again: {sent} commands"
-    );
+    // Every five seconds, a client also tells the node its `max_ttl`. So one of two locks may have
+    // a third command.
+    let mut sent = Vec::new();
+    for _ in 0..2 {
+        let before = scripts_run(&servers[1]).await;
+        redlock.lock("job").await.unwrap().release().await.unwrap();
+        assert!(redlock.close(PATIENCE).await);
+        sent.push(scripts_run(&servers[1]).await - before);
+    }
+    assert!(sent.contains(&2), "they agree again: {sent:?} commands");
 }
 
 #[tokio::test]

@@ -7,7 +7,9 @@ use futures_util::future::join_all;
 use redlock::LossReason;
 use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis, renewed};
+use crate::support::{
+    LONG_TTL, SECOND, command, connected, extended_on, lock_keys, long_lived, millis, renewed,
+};
 
 #[tokio::test]
 async fn readers_keep_every_writer_out_and_writers_every_reader() {
@@ -68,16 +70,18 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
 }
 
 #[tokio::test]
-async fn shared_locks_are_renewed_and_restored_until_all_nodes_lose_them() {
+async fn shared_locks_are_renewed_and_restored_on_a_node_that_lost_them() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (one, other) = (connected(&servers).await, connected(&servers).await);
     let readers = [
         one.lock_shared("catalog").await.unwrap(),
         other.lock_shared("catalog").await.unwrap(),
     ];
+    join_all(readers.iter().map(renewed)).await;
     for reader in &readers {
         reader.renew_fast();
     }
+    extended_on(&servers[0], "catalog").await;
     // One server after the other loses its data, and gets the readers back with the next renewal.
     for server in &servers {
         command(server, &["FLUSHALL"]).await;
@@ -97,22 +101,19 @@ async fn shared_locks_are_renewed_and_restored_until_all_nodes_lose_them() {
     assert!(readers.iter().all(|reader| reader.is_valid()));
     let inspection = one.inspect("catalog").await;
     assert_eq!(inspection.holder().as_deref(), Some("redlock:shared"));
+}
 
-    // A renewal between two deletions heals the first server, so the deletions may need a retry.
-    testkit::eventually(async || {
-        for server in &servers {
-            command(server, &["DEL", "catalog"]).await;
-        }
-        readers.iter().all(|reader| !reader.is_valid())
-    })
-    .await;
-    for reader in readers {
-        assert_eq!(
-            reader.lost().await,
-            LossReason::Quorum,
-            "what is gone everywhere does not come back"
-        );
+#[tokio::test]
+async fn a_shared_lock_that_all_nodes_have_lost_is_not_restored() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = long_lived(&servers).await;
+    let reader = redlock.lock_shared("catalog").renew(false).await.unwrap();
+    testkit::eventually(|| async { lock_keys(&servers).await.len() == 3 }).await;
+    for server in &servers {
+        command(server, &["DEL", "catalog"]).await;
     }
+    reader.extend(LONG_TTL).await.unwrap_err();
+    assert_eq!(reader.lost().await, LossReason::Quorum);
     testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
 

@@ -1,16 +1,15 @@
 //! Services that differ from a plain Redis server: clusters of one shard, and services that leave
 //! out fields or commands.
 
-use std::time::Instant;
-
 use futures_util::future::try_join_all;
 use redlock::{LockError, Redlock, RestartGuard};
-use testkit::{PATIENCE, RedisCluster, RedisServer, Restart};
+use testkit::{PATIENCE, RedisCluster, RedisServer};
 use tracing::Level;
 
 use crate::support::managed::{rewriting, sharded_database};
 use crate::support::{
-    LONG_TTL, NODE_TIMEOUT, SECOND, command, lock_keys, logs, over, unguarded, warm_up,
+    LONG_TTL, NODE_TIMEOUT, SECOND, assert_quarantined_after_restart, command, lock_keys, logs,
+    over, unguarded, warm_up,
 };
 
 /// Three clusters of one shard each, as managed services offer them.
@@ -146,9 +145,5 @@ async fn restarts_of_a_service_without_a_run_id_are_noticed() {
     // Uptimes are whole seconds. So the restart of a younger server might not be noticed.
     tokio::time::sleep(3 * SECOND).await;
     drop(redlock.try_lock("job").await.unwrap());
-    let restarted = Instant::now();
-    server.restart(Restart::Empty).await.unwrap();
-    // The quarantine is too brief to poll for. A stall can only make the wait longer.
-    drop(redlock.lock("job").wait(PATIENCE).await.unwrap());
-    assert!(restarted.elapsed() >= 2 * SECOND, "the node votes at once");
+    assert_quarantined_after_restart(&redlock, &server).await;
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
-use testkit::{PATIENCE, RedisServer, Restart};
+use testkit::{RedisServer, Restart};
 use tracing::Level;
 
 use crate::support::{NODE_TIMEOUT, SECOND, command, logs, millis, over, warm_up};
@@ -47,8 +47,9 @@ async fn after_node_restarts_a_client_waits_out_another_clients_longer_max_ttl()
         }
         tokio::time::sleep(millis(20)).await;
     }
-    drop(before.lock("report").wait(PATIENCE).await.unwrap());
-    let _guard = after.lock("report").wait(PATIENCE).await.unwrap();
+    // The limit is an assertion: the quarantine ends about a second after the lease.
+    drop(before.lock("report").wait(10 * SECOND).await.unwrap());
+    let _guard = after.lock("report").wait(10 * SECOND).await.unwrap();
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Nodes that hang, die or come back, and the errors about them.
 
 use redlock::{Cause, LockError};
-use testkit::{PATIENCE, RedisServer, Restart};
+use testkit::{RedisServer, Restart};
 
 use crate::support::{SECOND, connected, impatient, millis};
 
@@ -12,7 +12,8 @@ async fn try_lock_fails_as_unavailable_without_hanging_when_two_of_four_nodes_ar
     for server in &servers[..2] {
         server.kill().await.unwrap();
     }
-    let error = tokio::time::timeout(PATIENCE, redlock.try_lock("order:42"))
+    // The limit is below the ttl, whose end would also end the attempt.
+    let error = tokio::time::timeout(8 * SECOND, redlock.try_lock("order:42"))
         .await
         .unwrap();
     assert!(

@@ -191,5 +191,6 @@ async fn a_nodes_demotion_and_promotion_are_detected_under_steady_traffic() {
     testkit::eventually(async || cause().await == Some(Cause::Replica)).await;
     command(&servers[0], &["REPLICAOF", "NO", "ONE"]).await;
     testkit::eventually(async || matches!(cause().await, Some(Cause::Quarantined { .. }))).await;
-    testkit::eventually(async || cause().await.is_none()).await;
+    // The limit is an assertion: the quarantine follows `max_ttl`.
+    testkit::eventually_within(10 * SECOND, async || cause().await.is_none()).await;
 }

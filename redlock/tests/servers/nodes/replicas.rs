@@ -1,7 +1,7 @@
 //! A replica does not vote.
 
 use redlock::{Cause, LockError, Redlock, RestartGuard};
-use testkit::{PATIENCE, Proxy, RedisServer};
+use testkit::{Proxy, RedisServer};
 
 use crate::support::{SECOND, command, over, status};
 
@@ -67,6 +67,11 @@ async fn replicas_vote_some_time_after_their_promotion() {
     for server in &servers[1..] {
         command(server, &["REPLICAOF", "NO", "ONE"]).await;
     }
-    assert!(redlock.ready(PATIENCE).await, "{:?}", redlock.node_status());
+    // The limit is an assertion: the quarantine follows `max_ttl`.
+    assert!(
+        redlock.ready(10 * SECOND).await,
+        "{:?}",
+        redlock.node_status()
+    );
     drop(redlock.try_lock("job").await.unwrap());
 }

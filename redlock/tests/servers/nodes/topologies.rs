@@ -1,13 +1,11 @@
 //! Sentinel and Cluster through the factories and through plain URLs.
 
-use std::time::Instant;
-
 use redis::cluster::ClusterClientBuilder;
 use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
-use testkit::{PATIENCE, RedisCluster, RedisServer, Restart, Sentinel};
+use testkit::{PATIENCE, RedisCluster, RedisServer, Sentinel};
 
-use crate::support::{LONG_TTL, SECOND, over, unguarded};
+use crate::support::{LONG_TTL, SECOND, assert_quarantined_after_restart, over, unguarded};
 
 /// Locks, contends, extends and releases.
 async fn smoke(redlock: &Redlock, resource: &str) {
@@ -55,11 +53,7 @@ async fn a_restarted_node_from_a_client_factory_is_quarantined() {
         .build()
         .unwrap();
     assert!(redlock.ready(PATIENCE).await);
-    let restarted = Instant::now();
-    server.restart(Restart::Empty).await.unwrap();
-    // The quarantine is too brief to poll for. A stall can only make the wait longer.
-    drop(redlock.lock("job").wait(PATIENCE).await.unwrap());
-    assert!(restarted.elapsed() >= 2 * SECOND, "the node votes at once");
+    assert_quarantined_after_restart(&redlock, &server).await;
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 //! not at all.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -9,11 +10,14 @@ use rand::{RngExt as _, SeedableRng as _};
 use stock::operation::StockKey;
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::RequestId;
-use testkit::PATIENCE;
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, leased, locks_on, sim_nodes};
 use crate::support::records::{self, basket, make_many};
+
+/// How long a request may wait. That is less than a lease or a silent session lasts, whose end
+/// would free blocked rows.
+const WAIT: Duration = Duration::from_secs(9);
 
 /// The number of records, and the units of each.
 const RECORDS: usize = 12;
@@ -55,7 +59,7 @@ pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool)
     let mut instances: Vec<Arc<dyn StockRepository>> = Vec::new();
     for _ in 0..2 {
         instances.push(Arc::new(
-            Redlocked::new(leased(&backend.url).await, locks_on(&nodes)).wait(PATIENCE),
+            Redlocked::new(leased(&backend.url).await, locks_on(&nodes)).wait(WAIT),
         ));
     }
     if beside_row_lock {

@@ -48,7 +48,8 @@ async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_out
     });
     let asked = clients.join_all().await.concat();
     outages.abort();
-    tokio::time::timeout(PATIENCE, repository.close())
+    // The limit is below the ttl, so that no lease ends by its expiry.
+    tokio::time::timeout(Duration::from_secs(9), repository.close())
         .await
         .expect("everything is answered and released");
     for (id, lines, was_done) in asked {

@@ -6,7 +6,6 @@ use reqwest::Method;
 use serde_json::json;
 use stock::operation::StockKey;
 use stock::store::PageSize;
-use testkit::PATIENCE;
 
 use crate::support::changes::{add, after, changes};
 use crate::support::own_process::own_process;
@@ -131,7 +130,8 @@ async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u6
             }
         }
     };
-    tokio::time::timeout(PATIENCE, reading)
+    // The limit is below the minute after which the stream reads the log by itself.
+    tokio::time::timeout(Duration::from_secs(40), reading)
         .await
         .expect("each change is an event");
     (found, id)

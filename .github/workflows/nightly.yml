@@ -1,10 +1,11 @@
-# Checks that take too long for each change, or that can fail without one.
+# The checks of `cargo xtask prerelease` side by side, and the platforms that one machine lacks.
 name: Nightly
 
 on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -13,13 +14,11 @@ env:
   CARGO_PROFILE_DEV_DEBUG: "false"
 
 jobs:
-  ignored-tests:
+  check:
     strategy:
       fail-fast: false
       matrix:
-        command:
-          - beside
-          - test -- --run-ignored only bigger_ a_million_rows own_provider::
+        check: [features, oldest-rust, advisories, beside, slow-tests]
     runs-on: ubuntu-24.04
     container:
       image: rust:1-bookworm
@@ -32,15 +31,18 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/setup
-      - run: cargo xtask ${{ matrix.command }}
+      - if: matrix.check == 'oldest-rust'
+        run: rustup toolchain install 1.88 --profile minimal
+      - run: cargo xtask prerelease ${{ matrix.check }}
 
-  oldest-rust:
+  # These checks start containers, so they cannot run inside one.
+  oldest-databases:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.88 --profile minimal
-      - run: cargo +1.88 build --locked -p redlock --features cli,metrics,sim,tls
+      - uses: ./.github/actions/setup
+      - run: cargo xtask prerelease oldest-mysql oldest-mariadb
 
   macos:
     runs-on: macos-15
@@ -62,35 +64,3 @@ jobs:
         run: |
           cargo check --locked -p redlock --features cli 2> errors.txt && exit 1
           grep 'works only on Unix' errors.txt
-
-  oldest-databases:
-    strategy:
-      fail-fast: false
-      matrix:
-        image: ["mysql:8.0", "mariadb:10.6"]
-    runs-on: ubuntu-24.04
-    container:
-      image: rust:1-bookworm
-      options: --init
-    services:
-      database:
-        image: ${{ matrix.image }}
-        env:
-          MYSQL_ALLOW_EMPTY_PASSWORD: "yes"
-    env:
-      TEST_DATABASE_URL: mysql://root@database/
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v5
-      - uses: ./.github/actions/setup
-      - run: "cargo xtask test -- servers::store:: checks::"
-
-  advisories:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v5
-      - uses: taiki-e/install-action@v2
-        with:
-          tool: cargo-deny
-      - run: cargo deny check advisories

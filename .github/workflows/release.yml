@@ -15,8 +15,11 @@ jobs:
   check:
     uses: ./.github/workflows/change.yml
 
+  prerelease:
+    uses: ./.github/workflows/nightly.yml
+
   draft:
-    needs: check
+    needs: [check, prerelease]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -142,8 +142,15 @@ fn test_store_on(image: &'static str) -> Outcome {
             "no container engine has or can pull the image {image}"
         ));
     }
+    let server = Kind::sql_from(image);
+    if server.is_named() {
+        return Outcome::NotRun(format!(
+            "{} names another server than {image}",
+            server.variable
+        ));
+    }
     let mut tests = xtask(&["test", "--", "--filterset", test::OF_THE_STORE]);
-    let servers = SharedServers::start(&[Kind::sql_from(image)], &mut tests);
+    let servers = SharedServers::start(&[server], &mut tests);
     servers.and_then(|_running| run(&mut tests)).into()
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct Kind {
     /// The argument of [`PROGRAM`]: `sql`, or an image.
     name: &'static str,
     /// The variable for its URL.
-    variable: &'static str,
+    pub(crate) variable: &'static str,
 }
 
 /// The installed MariaDB or MySQL.
@@ -38,6 +38,11 @@ impl Kind {
     /// A container of this image in the place of [`SQL`].
     pub(crate) fn sql_from(image: &'static str) -> Self {
         Self { name: image, ..SQL }
+    }
+
+    /// Whether the user has named a server of this kind in its variable.
+    pub(crate) fn is_named(self) -> bool {
+        std::env::var(self.variable).is_ok_and(|url| !url.trim().is_empty())
     }
 }
 
@@ -74,9 +79,7 @@ impl SharedServers {
     ///
     /// If a server does not start. Its program has then printed the reason.
     pub(crate) fn start(kinds: &[Kind], runner: &mut Command) -> anyhow::Result<Self> {
-        let is_unset =
-            |kind: &&Kind| std::env::var(kind.variable).map_or(true, |url| url.trim().is_empty());
-        let kinds: Vec<_> = kinds.iter().filter(is_unset).collect();
+        let kinds: Vec<_> = kinds.iter().filter(|kind| !kind.is_named()).collect();
         let mut servers = Self::default();
         if kinds.is_empty() {
             return Ok(servers);

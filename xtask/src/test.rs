@@ -51,6 +51,25 @@ const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", 
 const SHORT: &str = "(package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 
+/// The tests that only `cargo xtask prerelease` runs, as a filter of the runner.
+const SLOW: &str = "none()";
+
+/// The ignored tests that `cargo xtask prerelease` runs too. Other ignored tests need arguments, or
+/// are no tests.
+const SLOWEST: &str = "test(/(^|::)(bigger_|own_provider::)|a_million_rows/)";
+
+/// The tests that use the shared SQL server for the store, as a filter of the runner.
+pub(crate) const OF_THE_STORE: &str =
+    "package(=stock) & test(/^servers::store::|^checks::.*::servers::/)";
+
+/// Returns the arguments of the runner for the tests that neither suite has.
+pub(crate) fn slow_tests() -> [String; 2] {
+    [
+        "--run-ignored=all".to_owned(),
+        format!("--filterset={SLOW} | {SLOWEST}"),
+    ]
+}
+
 /// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.
 const SHORT_TARGETS: [&str; 6] = [
     "--lib",

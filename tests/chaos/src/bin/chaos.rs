@@ -132,7 +132,8 @@ fn end(began: Instant, minutes: f64) -> anyhow::Result<Instant> {
 
 /// Runs a round. If it cannot be run to its end, it has failed, and the next rounds still run.
 async fn passes(scenario: &Scenario, settings: &Settings) -> anyhow::Result<bool> {
-    let report = chaos::run(scenario, settings).await?;
+    // Without the box, the futures are nested more deeply than the compiler allows.
+    let report = Box::pin(chaos::run(scenario, settings)).await?;
     println!("{report}");
     if !report.is_finished() {
         tokio::time::sleep(BREATH).await;

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        check: [features, oldest-rust, advisories, beside, slow-tests]
+        check: [features, oldest-rust, advisories, beside]
     runs-on: ubuntu-24.04
     container:
       image: rust:1-bookworm
@@ -36,13 +36,17 @@ jobs:
       - run: cargo xtask prerelease ${{ matrix.check }}
 
   # These checks start containers, so they cannot run inside one.
-  oldest-databases:
+  containers:
+    strategy:
+      fail-fast: false
+      matrix:
+        check: [oldest-mysql, oldest-mariadb, slow-tests]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - run: cargo xtask prerelease oldest-mysql oldest-mariadb
+      - run: cargo xtask prerelease ${{ matrix.check }}
 
   macos:
     runs-on: macos-15

@@ -23,7 +23,7 @@ mod timed;
 /// Stands for the other tiers in the output of `cargo test`, which shows the reason.
 #[cfg(not(feature = "server-tests"))]
 #[test]
-#[ignore = "`cargo xtask test` adds the tests with Redis; with `--long` it runs the others"]
+#[ignore = "`cargo xtask test` adds the tests with Redis; with `--long` it runs more"]
 fn tests_with_servers() {
     panic!("these tests need the feature `server-tests`: run `cargo xtask test`");
 }

@@ -1,7 +1,7 @@
 //! All tests of the crate. They are one program, because it links only once.
 //!
 //! Each tier is a folder, and the first lines of its module say what it needs. `cargo test` runs
-//! `standalone`. `cargo xtask test` and its `--long` run the others too, each test in a process of
+//! `standalone`. `cargo xtask test` runs the others too, each test in a process of
 //! its own. `checks` has the tests that run in several tiers.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
@@ -31,5 +31,5 @@ mod timed;
 /// Names the command for the other tiers in the output of `cargo test`.
 #[cfg(not(feature = "server-tests"))]
 #[test]
-#[ignore = "`cargo xtask test` adds the tests with Redis and MariaDB; with `--long` it runs the others"]
+#[ignore = "`cargo xtask test` adds the tests with Redis and MariaDB; with `--long` it runs more"]
 fn tests_with_servers() {}

@@ -20,6 +20,7 @@ mod selection;
 mod setup;
 mod shared_servers;
 mod simulate;
+mod suites;
 mod test;
 
 use std::process::ExitCode;

@@ -8,7 +8,7 @@ use clap::ValueEnum;
 
 use crate::command::{announce, cargo, root, run, succeeds};
 use crate::shared_servers::{Kind, SharedServers};
-use crate::{containers, features, python, release, test};
+use crate::{containers, features, python, release, suites};
 
 /// The oldest version of Rust that `redlock` supports.
 const OLDEST_RUST: &str = "1.88";
@@ -38,7 +38,7 @@ enum Check {
     OldestMysql,
     /// The tests of the store on MariaDB 10.6.
     OldestMariadb,
-    /// The tests that are in neither the short nor the long suite.
+    /// The slow suite: the tests that do not run for each change.
     SlowTests,
 }
 
@@ -95,7 +95,7 @@ impl Check {
             Self::Beside => release::run_beside(&release::Beside::default()).into(),
             Self::OldestMysql => test_store_on("mysql:8.0"),
             Self::OldestMariadb => test_store_on("mariadb:10.6"),
-            Self::SlowTests => run(xtask(&["test", "--"]).args(test::slow_tests())).into(),
+            Self::SlowTests => run_slow_tests(),
         }
     }
 }
@@ -149,9 +149,19 @@ fn test_store_on(image: &'static str) -> Outcome {
             server.variable
         ));
     }
-    let mut tests = xtask(&["test", "--", "--filterset", test::OF_THE_STORE]);
+    let mut tests = xtask(&["test", "--", "--filterset", suites::STORE]);
     let servers = SharedServers::start(&[server], &mut tests);
     servers.and_then(|_running| run(&mut tests)).into()
+}
+
+fn run_slow_tests() -> Outcome {
+    let result = run(xtask(&["test", "--"]).args(suites::slow()));
+    match (result, containers::check()) {
+        (Ok(()), Err(reason)) => Outcome::NotRun(format!(
+            "only the tests without containers have passed: {reason}"
+        )),
+        (result, _) => result.into(),
+    }
 }
 
 fn xtask(arguments: &[&str]) -> Command {

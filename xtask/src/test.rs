@@ -12,6 +12,7 @@ use clap::ValueEnum;
 use crate::command::{announce, cargo, install_while_building, root, run};
 use crate::selection::{self, Test};
 use crate::shared_servers::{self, Kind, SharedServers};
+use crate::suites::{self, SHORT, SHORT_TARGETS};
 use crate::{containers, needs, oldest_redis, python, setup};
 
 /// The options of `cargo xtask test`.
@@ -21,8 +22,9 @@ pub(crate) struct Options {
     /// uncommitted changes, or of both crates if there are none. Installs no system package.
     #[arg(long, conflicts_with = "require")]
     quick: bool,
-    /// Run all tests that the plain command leaves out: the model, the simulation, the other chaos
-    /// scenarios, the examples, and the tiers `system`, `containers` and `timed`.
+    /// Run the long suite: the model, the simulation, the other chaos scenarios, the examples, and
+    /// the tiers `system`, `containers` and `timed`. `cargo xtask prerelease` has the slowest
+    /// tests.
     #[arg(long, conflicts_with_all = ["quick", "runner"])]
     long: bool,
     /// Fail if these tests cannot run, instead of skipping them.
@@ -45,40 +47,6 @@ const THREADS: &str = "NEXTEST_TEST_THREADS";
 
 /// The crates that `--quick` knows, each with the programs that its tests are in.
 const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", &["stock-tests"])];
-
-/// The short suite, as a filter of the runner. The long suite is its complement, so each test is in
-/// exactly one of them.
-const SHORT: &str = "(package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
-    | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
-
-/// The tests that only `cargo xtask prerelease` runs, as a filter of the runner.
-const SLOW: &str = "none()";
-
-/// The ignored tests that `cargo xtask prerelease` runs too. Other ignored tests need arguments, or
-/// are no tests.
-const SLOWEST: &str = "test(/(^|::)(bigger_|own_provider::)|a_million_rows/)";
-
-/// The tests that use the shared SQL server for the store, as a filter of the runner.
-pub(crate) const OF_THE_STORE: &str =
-    "package(=stock) & test(/^servers::store::|^checks::.*::servers::/)";
-
-/// Returns the arguments of the runner for the tests that neither suite has.
-pub(crate) fn slow_tests() -> [String; 2] {
-    [
-        "--run-ignored=all".to_owned(),
-        format!("--filterset={SLOW} | {SLOWEST}"),
-    ]
-}
-
-/// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.
-const SHORT_TARGETS: [&str; 6] = [
-    "--lib",
-    "--bin=redlock",
-    "--bin=stock",
-    "--test=redlock-tests",
-    "--test=stock-tests",
-    "--test=chaos-tests",
-];
 
 /// Runs the chosen tests.
 ///
@@ -140,7 +108,7 @@ fn run_short() -> anyhow::Result<ExitCode> {
     install_while_building(|| setup::install(&packages), || build_tests(&SHORT_TARGETS))?;
     let mut command = runner("default");
     let _servers = SharedServers::start(&[shared_servers::SQL], &mut command)?;
-    announce("tests; `cargo xtask test --long` runs the others");
+    announce("tests; `cargo xtask test --long` runs more");
     command.args(SHORT_TARGETS).args(["--filterset", SHORT]);
     Ok(code(command.status()?))
 }
@@ -165,7 +133,7 @@ fn run_long(options: &Options) -> anyhow::Result<ExitCode> {
         oldest_redis: Some(oldest_redis::provide()),
         no_containers,
     };
-    run_tests_with(&[format!("--filterset=not ({SHORT})")], &provided)
+    run_tests_with(&suites::long(), &provided)
 }
 
 /// Runs the tests that the arguments choose, and installs only what these need.

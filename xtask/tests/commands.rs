@@ -13,7 +13,9 @@ use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// Commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 10] = [
+const LEFT_OUT: [(&str, &str); 12] = [
+    ("xtask prerelease slow-tests", "a part of that step"),
+    ("xtask prerelease", "a release has a step of its own for it"),
     ("xtask record TAG", "it would add a recording"),
     ("xtask", "a name in a sentence"),
     ("xtask chaos", "a name in a sentence"),

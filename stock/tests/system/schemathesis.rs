@@ -22,7 +22,7 @@ async fn schemathesis_finds_no_openapi_violation_when_a_token_is_required() {
 async fn try_everything(running: &Running, token: Option<&str>, examples: &str) {
     let Ok(python) = std::env::var("TESTKIT_PYTHON") else {
         panic!(
-            "TESTKIT_PYTHON is not set: run `cargo xtask test --long`, which installs schemathesis"
+            "TESTKIT_PYTHON is not set: run `cargo xtask test -- schemathesis`, which installs schemathesis"
         );
     };
     let client = token.map_or_else(

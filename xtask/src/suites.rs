@@ -1,0 +1,51 @@
+//! Which tests run when, as filters of the test runner. Each test is in exactly one of three
+//! suites: the short one and the long one run for each change, and the slow one before a release.
+
+/// The short suite: `cargo xtask test`.
+pub(crate) const SHORT: &str = "\
+    (package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
+    | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
+
+/// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.
+pub(crate) const SHORT_TARGETS: [&str; 6] = [
+    "--lib",
+    "--bin=redlock",
+    "--bin=stock",
+    "--test=redlock-tests",
+    "--test=stock-tests",
+    "--test=chaos-tests",
+];
+
+/// The slow suite: tests that take long, and that few changes can break.
+const SLOW: [&str; 7] = [
+    // They test the chaos checks and the benches, and not the product.
+    "package(=chaos) & test(/::planted::/)",
+    "test(/^system::bench::/)",
+    // Random requests from the OpenAPI description.
+    "test(/^system::schemathesis::/)",
+    // The image, and the system of docker-compose.yml.
+    "test(/^containers::compose::/)",
+    // The other suites run these on MariaDB. The checks of the SQL statements run on MySQL for
+    // each change.
+    "test(/^checks::(clusters|repository)::(.*::)?containers::/)",
+    "package(=stock) & test(/^containers::(migrations|scenarios)::/)",
+    "test(/^timed::containers::/)",
+];
+
+/// The ignored tests that run with the slow suite. Other ignored tests need arguments, or are no
+/// tests.
+const IGNORED: &str = "test(/(^|::)(bigger_|own_provider::)|a_million_rows/)";
+
+/// The tests of the store that use the shared SQL server.
+pub(crate) const STORE: &str = "package(=stock) & test(/^servers::store::|^checks::.*::servers::/)";
+
+/// Returns the arguments of the runner for the long suite: `cargo xtask test --long`.
+pub(crate) fn long() -> [String; 1] {
+    [format!("--filterset=not ({SHORT} | {})", SLOW.join(" | "))]
+}
+
+/// Returns the arguments of the runner for the slow suite: `cargo xtask prerelease slow-tests`.
+pub(crate) fn slow() -> [String; 2] {
+    let filter = format!("--filterset={} | {IGNORED}", SLOW.join(" | "));
+    ["--run-ignored=all".to_owned(), filter]
+}

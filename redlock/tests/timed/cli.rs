@@ -1,4 +1,3 @@
 //! The command `redlock` as a process: its exit status and its output.
 
-mod cron;
 mod outages;

@@ -2,8 +2,9 @@
 
 mod answers;
 mod clearing;
-pub(crate) mod deployments;
+mod deployments;
 mod levels;
 mod outages;
 mod reads;
 mod suite;
+mod unusable;

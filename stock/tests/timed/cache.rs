@@ -1,8 +1,7 @@
-//! The cache with a Redis that hangs or refuses its clients, and a cache that is warmed.
+//! The cache with a Redis that hangs, and a cache that is warmed.
 
 use std::time::{Duration, Instant};
 
-use redis::aio::MultiplexedConnection;
 use stock::cache::Settings;
 use stock::error::RepositoryError;
 use stock::operation::{Id, StockKey};
@@ -10,7 +9,6 @@ use stock::repository::StockRepository;
 use stock::unit_of_work::Rejection;
 use testkit::{RedisServer, eventually};
 
-use crate::servers::cache::deployments::UNUSABLE;
 use crate::support::backends::Backend;
 use crate::support::cache::{Instance, name, settings, version_in};
 use crate::support::program::{Service, run};
@@ -53,93 +51,6 @@ async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
 
     redis.resume().await.unwrap();
     eventually(|| async { version_in(&redis, &name(key)).await == Some(version) }).await;
-}
-
-/// Connects before the server begins to refuse its clients.
-async fn early_connection(redis: &RedisServer) -> MultiplexedConnection {
-    redis::Client::open(redis.url())
-        .unwrap()
-        .get_multiplexed_async_connection()
-        .await
-        .unwrap()
-}
-
-/// The number of connections since the start of the server.
-async fn connections(early: &mut MultiplexedConnection) -> u64 {
-    let info: String = redis::cmd("INFO")
-        .arg("stats")
-        .query_async(early)
-        .await
-        .unwrap();
-    let count = info
-        .lines()
-        .find_map(|line| line.strip_prefix("total_connections_received:"))
-        .unwrap();
-    count.trim().parse().unwrap()
-}
-
-/// A wrong password, a missing permission, a full and a read-only Redis.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_unusable_cache_redis_is_logged_once_and_retried_with_backoff() {
-    tokio::join!(
-        is_named_once(
-            &["CONFIG", "SET", "requirepass", "right"],
-            "hush\n",
-            "WRONGPASS"
-        ),
-        is_named_once(
-            &["ACL", "SETUSER", "default", "-subscribe"],
-            "",
-            "permission"
-        ),
-        is_named_once(&["CONFIG", "SET", "maxmemory", "1"], "", "maxmemory"),
-        is_named_once(&["REPLICAOF", "127.0.0.1", "1"], "", "read only"),
-    );
-}
-
-async fn is_named_once(spoil: &[&str], password: &str, cause: &str) {
-    let redis = RedisServer::start().await.unwrap();
-    let mut early = early_connection(&redis).await;
-    redis.command(spoil).await.unwrap();
-    let (before, since, port) = (
-        connections(&mut early).await,
-        Instant::now(),
-        redis.port().to_string(),
-    );
-    let settings = [
-        ("REDIS_HOST", "127.0.0.1"),
-        ("REDIS_PORT", &port),
-        ("REDIS_PASSWORD", password),
-    ];
-    let service = Service::start(&settings).await;
-    let mut seen = before;
-    while seen < before + 6 {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        seen = connections(&mut early).await;
-    }
-    // The pauses before the fifth attempt and the sixth are longer than this together.
-    assert!(
-        since.elapsed().as_millis() > 1_200,
-        "{cause}: {} connections in {:?}",
-        seen - before,
-        since.elapsed()
-    );
-    eventually(async || service.log().contains(UNUSABLE)).await;
-    let said = service.log();
-    let lines: Vec<_> = said
-        .lines()
-        .filter(|line| line.contains(UNUSABLE))
-        .collect();
-    assert!(
-        lines.len() == 1 && lines[0].contains("WARN") && lines[0].contains(cause),
-        "{cause}: {lines:?}"
-    );
-    assert!(!said.contains("hush"), "{said}");
-    assert_eq!(
-        service.get("/v1/stocks/1/0").await.status(),
-        404,
-        "the service works without it"
-    );
 }
 
 /// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first

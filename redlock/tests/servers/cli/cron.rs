@@ -5,7 +5,7 @@ use std::time::Duration;
 use testkit::{RedisServer, Restart, eventually};
 
 use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
-use crate::support::{command, scripts_run};
+use crate::support::{SECOND, command, scripts_run};
 
 const ONCE: [&str; 4] = ["--at-least", "5s", "--if-held", "skip"];
 
@@ -158,4 +158,21 @@ async fn a_shared_run_waits_instead_of_skipping_when_the_reader_limit_is_reached
     eventually(has_retried).await;
     list_readers(255).await;
     assert_status(&ended(waiting).await, 3);
+}
+
+#[tokio::test]
+async fn if_held_skip_still_waits_for_dead_nodes_and_then_exits_as_unavailable() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    for server in &servers[1..] {
+        server.kill().await.unwrap();
+    }
+    let started = std::time::Instant::now();
+    let out = output(script(
+        &servers,
+        &["--if-held", "skip", "--wait", "1s"],
+        "exit 3",
+    ))
+    .await;
+    assert_status(&out, 69);
+    assert!(started.elapsed() >= SECOND, "nodes may come back");
 }

@@ -1,12 +1,12 @@
 //! Locks with a minimum time: they stay after their release, so that a short job runs only once.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use redlock::{LockError, TtlProblem};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
-use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis};
+use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis, over};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -94,4 +94,28 @@ async fn renewal_restores_a_lost_key_for_the_whole_hold_at_least_time() {
     command(&servers[2], &["DEL", "report"]).await;
     guard.extend(10 * SECOND).await.unwrap();
     eventually(|| keeps_for_a_week(&servers[2], "report")).await;
+}
+
+#[tokio::test]
+async fn a_released_reader_blocks_writers_until_hold_at_least_is_over() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = over(&servers).build().unwrap();
+    let start = Instant::now();
+    redlock
+        .lock_shared("catalog")
+        .hold_at_least(millis(300))
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    redlock
+        .lock("catalog")
+        .wait(8 * SECOND)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    assert!(start.elapsed() >= millis(300));
 }

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use testkit::RedisServer;
 
-use crate::support::{SECOND, connected, lock_keys, millis, over};
+use crate::support::{SECOND, connected, lock_keys, millis};
 
 #[tokio::test]
 async fn a_released_lock_stays_locked_until_hold_at_least_is_over() {
@@ -38,28 +38,4 @@ async fn a_released_lock_stays_locked_until_hold_at_least_is_over() {
         lock_keys(&servers).await.is_empty()
     })
     .await;
-}
-
-#[tokio::test]
-async fn a_released_reader_blocks_writers_until_hold_at_least_is_over() {
-    let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).build().unwrap();
-    let start = Instant::now();
-    redlock
-        .lock_shared("catalog")
-        .hold_at_least(millis(300))
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    redlock
-        .lock("catalog")
-        .wait(5 * SECOND)
-        .await
-        .unwrap()
-        .release()
-        .await
-        .unwrap();
-    assert!(start.elapsed() >= millis(300));
 }

@@ -11,6 +11,9 @@ use crate::support::failpoints::{CLAIMED, NEXT_BATCH};
 use crate::support::records;
 use crate::support::worker::{Worker, urls};
 
+/// The planted bug: tokens are compared only when a row is written.
+const FENCE_AT_WRITE_ONLY: &str = "redlocked-fence-at-write-only";
+
 /// The older holder writes between the newer one's read and its write.
 pub(crate) async fn the_older_comes_between(
     backend: &Backend,
@@ -51,4 +54,19 @@ async fn a_stale_lease_holder_cannot_write_between_the_new_holders_read_and_writ
     the_older_comes_between(&Backend::mariadb().await, None)
         .await
         .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_planted_bug_of_checking_the_fencing_token_only_at_write_time_is_caught() {
+    let backend = Backend::mariadb().await;
+    // On a slow machine, the server may end the session of the paused process too early.
+    for _ in 0..3 {
+        if the_older_comes_between(&backend, Some(FENCE_AT_WRITE_ONLY))
+            .await
+            .is_err()
+        {
+            return;
+        }
+    }
+    panic!("no check has noticed the bug");
 }

@@ -1,6 +1,6 @@
 //! The change feed: the changes that consumers get, and invalid cursors.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::json;
@@ -219,4 +219,22 @@ async fn the_feed_rejects_pruned_cursors_with_410_and_malformed_ones_with_422() 
             .await
             .is_problem(422, "invalid_request");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_poll_of_the_feed_without_changes_waits_for_the_requested_time() {
+    let running = Running::start().await;
+    let client = &running.client;
+    client.make(1, 5).await;
+    let path = after(&client.get("/v1/changes").await.ok());
+    let began = Instant::now();
+    assert_eq!(
+        changes(&client.get(&format!("{path}&wait=1")).await.ok()),
+        []
+    );
+    assert!(
+        began.elapsed() > Duration::from_millis(800),
+        "it waited for a second: {:?}",
+        began.elapsed()
+    );
 }

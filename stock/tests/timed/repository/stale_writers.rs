@@ -12,16 +12,12 @@ use stock::request::{Change, Request};
 use stock::settings::LEASE;
 use testkit::RedisServer;
 
-use crate::servers::repository::stale_writers::the_older_comes_between;
 use crate::support::backends::Backend;
 use crate::support::failpoints::{
     BEFORE_CLAIM, BEFORE_COMMIT, NEXT_BATCH, ROW_LOCK_WRITTEN, WRITTEN,
 };
 use crate::support::records;
 use crate::support::worker::{self, TTL, Worker, urls};
-
-/// The planted bug: tokens are compared only when a row is written.
-const FENCE_AT_WRITE_ONLY: &str = "redlocked-fence-at-write-only";
 
 /// How long after the end of its lease a paused process may block its record.
 const GRACE: Duration = Duration::from_secs(3);
@@ -157,19 +153,4 @@ async fn a_lock_holder_paused_outside_a_transaction_corrupts_no_stock_on_sqlite(
     for moment in [BEFORE_CLAIM, NEXT_BATCH] {
         a_stopped_holder_harms_nothing(&backend, moment).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_planted_bug_of_checking_the_fencing_token_only_at_write_time_is_caught() {
-    let backend = Backend::mariadb().await;
-    // On a slow machine, the server may end the session of the paused process too early.
-    for _ in 0..3 {
-        if the_older_comes_between(&backend, Some(FENCE_AT_WRITE_ONLY))
-            .await
-            .is_err()
-        {
-            return;
-        }
-    }
-    panic!("no check has noticed the bug");
 }

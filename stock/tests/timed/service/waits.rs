@@ -1,4 +1,4 @@
-//! The service waits as long as it is told to.
+//! The service drains as long as it is told to.
 
 use std::time::{Duration, Instant};
 
@@ -6,27 +6,7 @@ use rustix::process::Signal;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::support::changes::{after, changes};
 use crate::support::program::Service;
-use crate::support::service::Running;
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_long_poll_of_the_feed_without_changes_waits_for_the_requested_time() {
-    let running = Running::start().await;
-    let client = &running.client;
-    client.make(1, 5).await;
-    let path = after(&client.get("/v1/changes").await.ok());
-    let began = Instant::now();
-    assert_eq!(
-        changes(&client.get(&format!("{path}&wait=1")).await.ok()),
-        []
-    );
-    assert!(
-        began.elapsed() > Duration::from_millis(800),
-        "it waited for a second: {:?}",
-        began.elapsed()
-    );
-}
 
 /// During a rolling update, load balancers need some seconds to notice that an instance ends.
 #[tokio::test]

@@ -13,7 +13,11 @@ use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// Commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 12] = [
+const LEFT_OUT: [(&str, &str); 13] = [
+    (
+        "xtask bench RELEASE -- throughput",
+        "the user names the release",
+    ),
     ("xtask prerelease slow-tests", "a part of that step"),
     ("xtask prerelease", "a release has a step of its own for it"),
     ("xtask record TAG", "it would add a recording"),

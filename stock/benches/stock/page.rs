@@ -28,8 +28,6 @@ const TABLES: [(&str, &[Row]); 3] = [
     ("variants", &[
         Row::new("the flash sale with one instance, in paid orders a second", "shop-hot-1", RATE),
         Row::new("the flash sale with eight instances", "shop-hot-8", RATE),
-        Row::new("the ordinary day without TLS to the database", "shop-web-no-tls", RATE),
-        Row::new("the ordinary day with `replace`", "shop-web-replace", RATE),
         Row::new("the time of a lone order (of its payment), in round trips", "shop-alone", ORDER_TRIPS).and(PAYMENT_TRIPS),
         Row::new("the memory of an instance with 256 buyers", "shop-hot-1", MEMORY),
     ]),

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::Context;
 
-use crate::command::{announce, run, target};
+use crate::command::{run, target};
 
 /// The versions are fixed, so that a failure comes from our changes.
 const PACKAGES: &str = include_str!("../requirements.txt");
@@ -17,7 +17,6 @@ const PACKAGES: &str = include_str!("../requirements.txt");
 ///
 /// If the environment cannot be created.
 pub(crate) fn environment() -> anyhow::Result<PathBuf> {
-    announce("Python environment");
     let folder = target().join("interop-venv");
     let (python, stamp) = (folder.join("bin/python"), folder.join("installed.txt"));
     if fs::read_to_string(&stamp).is_ok_and(|installed| installed == PACKAGES) {

@@ -17,12 +17,15 @@ pub(crate) const SHORT_TARGETS: [&str; 6] = [
 ];
 
 /// The slow suite: tests that take long, and that few changes can break.
-const SLOW: [&str; 7] = [
+const SLOW: [&str; 8] = [
     // They test the chaos checks and the benches, and not the product.
     "package(=chaos) & test(/::planted::/)",
     "test(/^system::bench::/)",
     // Random requests from the OpenAPI description.
     "test(/^system::schemathesis::/)",
+    // Every order of late and repeated requests in the recipes. The long suite runs each recipe
+    // once.
+    "test(/^system::recipes::(late_recipe_requests|resending_any_earlier_request)/)",
     // The image, and the system of docker-compose.yml.
     "test(/^containers::compose::/)",
     // The other suites run these on MariaDB. The checks of the SQL statements run on MySQL for

@@ -59,7 +59,7 @@ async fn three_of_five_restarted_empty_grant_nothing_while_a_lease_is_valid() {
         }
         tokio::time::sleep(millis(50)).await;
     }
-    assert!(tries > 0, "the restarted nodes were never asked");
+    assert!(tries > 10, "the restarted nodes were asked {tries} times");
     drop(guard);
     // The nodes vote again, and no lock is stuck.
     other

@@ -1,4 +1,4 @@
-# The checks of `.ci/run`, side by side.
+# The checks of `.ci/run`, side by side, and all container tests.
 name: Change
 
 on:

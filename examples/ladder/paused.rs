@@ -43,7 +43,7 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
 }
 
 /// The first holder is paused between its check of the lease and its write. Does its old work
-/// overwrite that of the second holder?
+/// overwrite the second holder's work?
 async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result<bool> {
     let (holds, held) = oneshot::channel();
     let (wake, woken) = mpsc::channel();

@@ -15,7 +15,7 @@ use serde_json::Value;
 use self::bare::{Bare, Claim, Commands};
 use self::etcd::Etcd;
 
-/// The ttl of all locks except those of `many-leases`. It is longer than any turn, so that a key
+/// The ttl of the locks, except in `many-leases`. It is longer than any turn, so that a key
 /// that is left behind does not expire before it is counted.
 pub(crate) const TTL: Duration = Duration::from_secs(60);
 /// The longest warm-up.

@@ -127,8 +127,8 @@ impl Lease {
         lease
     }
 
-    /// Returns the fencing token. It is larger than that of every earlier lease of the resource.
-    /// Only readers of a shared lock may have the token of other readers.
+    /// Returns the fencing token. It is larger than the token of every earlier lease of the
+    /// resource. Only readers of a shared lock may have the token of other readers.
     pub fn fence(&self) -> FencingToken {
         self.inner.grant.token
     }

@@ -108,7 +108,7 @@ impl Redlock {
     /// done. So a task that has the shared lock and asks for the same name again may wait for
     /// itself.
     ///
-    /// The [token](crate::Lease::fence) is larger than that of every earlier writer, and other
+    /// The [token](crate::Lease::fence) is larger than every earlier writer's token, and other
     /// readers may have the same one. So store nothing. Compare it with the token that is stored
     /// with the data: a larger one there means that this lease is over.
     ///
@@ -197,8 +197,8 @@ impl Redlock {
         wait_until(timeout, is_ready).await
     }
 
-    /// Returns each node's name, and the reason if it does not vote on new locks now. The order is
-    /// that of the configuration. Sends no request.
+    /// Returns each node's name, and the reason if it does not vote on new locks now. The nodes
+    /// are in the configured order. Sends no request.
     ///
     /// Call [`ready`](Self::ready) first. Connections open with the first request, and a node shows
     /// no reason until an attempt to connect has ended, even if its server is dead.

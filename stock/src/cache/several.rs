@@ -16,7 +16,7 @@ pub(super) struct Fetched {
 }
 
 impl Cached {
-    /// Returns those of these records that exist, each from the nearest level that has it. Their
+    /// Returns the requested records that exist, each from the nearest level that has it. Their
     /// order is undefined.
     pub(crate) async fn read_many(
         &self,

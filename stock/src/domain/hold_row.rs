@@ -149,7 +149,7 @@ impl Totals {
     }
 }
 
-/// The lost units of each hold. `holds` are those of one order and one variant. Unknown totals
+/// The lost units of each hold. All `holds` belong to one order and one variant. Unknown totals
 /// count as 0.
 pub(super) fn lost_units(holds: &[&HoldRow]) -> Vec<u64> {
     let totals = |row: &HoldRow| row.totals.unwrap_or_default();

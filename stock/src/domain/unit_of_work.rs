@@ -70,8 +70,9 @@ impl UnitOfWork {
         self.state.put_customer_row(row);
     }
 
-    /// Sets the log entries of all requests that were applied earlier. Those of one request are
-    /// together, in the order of their position. Must be called before any request is decided.
+    /// Sets the log entries of all requests that were applied earlier. The entries of one
+    /// request are together, in the order of their position. Must be called before any request is
+    /// decided.
     pub(crate) fn put_logged(&mut self, entries: Vec<Entry>) {
         for (index, entry) in entries.iter().enumerate() {
             self.known

@@ -56,7 +56,7 @@ impl Inventory {
         Ok(found)
     }
 
-    /// Returns those of these records that exist, as the database has them.
+    /// Returns the requested records that exist, as the database has them.
     pub(crate) async fn stored_records(
         &self,
         keys: &[StockKey],

@@ -20,7 +20,7 @@ impl TlsFiles {
         self.cacert.is_none() && self.cert.is_none() && self.key.is_none()
     }
 
-    /// Returns the present content of the files. A part whose file cannot be read is that of
+    /// Returns the present content of the files. If a file cannot be read, its part comes from
     /// `last`.
     pub(super) fn read(&self, last: &TlsCertificates) -> TlsCertificates {
         let client = last.client_tls.as_ref().map(|last| ClientTlsConfig {

@@ -19,8 +19,8 @@ struct Line<'a> {
 }
 
 impl WholeOrder {
-    /// The records that the lines need: those of the order's holds of their variants, and those in
-    /// which a payment may lock lost units again.
+    /// Returns the records that the lines need: where the order holds a line's variant, and where a
+    /// payment may lock lost units again.
     pub(crate) fn records_of_lines(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
         let variants: BTreeSet<_> = self
             .kind

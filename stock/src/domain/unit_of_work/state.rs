@@ -8,8 +8,8 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::{Customer, OrderId};
 
-/// The order of a hold, and its record. So the holds of an order, and those of its variants, are
-/// next to each other.
+/// The order of a hold, and its record. So an order's holds are next to each other, grouped by
+/// variant.
 pub(super) type HoldKey = (OrderId, StockKey);
 
 #[derive(Debug, Clone, Default)]

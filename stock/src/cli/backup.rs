@@ -66,13 +66,10 @@ impl Restore {
             ))?;
         }
         if self.settings.redis_host.is_some() {
-            say(
-                "Redis still has newer records: run `stock cache clear`, or with resident, empty its database",
-            )?;
+            say("Redis still has newer records: with resident, empty its database")?;
         }
-        say(
-            "units that were sold after the backup are on sale again; the last step is `stock check`",
-        )?;
+        say("units that were sold after the backup are on sale again")?;
+        say("before you start an instance, run `stock cache clear --restored` and `stock check`")?;
         Ok(())
     }
 }

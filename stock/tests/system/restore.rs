@@ -134,6 +134,18 @@ async fn the_documented_backup_and_restore_work_on_sqlite() {
 }
 
 #[tokio::test]
+async fn stock_restore_names_the_step_that_ends_the_cursors_of_the_feed() {
+    let operator = Operator::of_sqlite();
+    let one_record =
+        "printf 'variant_id,stock\\n9,5\\n' > list.csv && stock import list.csv --apply";
+    operator.run(one_record).await;
+    operator.run(&operator.backup).await;
+
+    let said = operator.run(&operator.restore).await;
+    assert!(said.contains("`stock cache clear --restored`"), "{said}");
+}
+
+#[tokio::test]
 async fn the_documented_backup_and_restore_work_on_mariadb() {
     let server = SqlServer::builder().own_defaults().start().await.unwrap();
     follow_manual_on(&server).await;

@@ -6,6 +6,7 @@ mod containers;
 mod control_room;
 mod failed_writer;
 mod failover;
+mod forwarding;
 mod repository;
 mod resident;
 mod service;

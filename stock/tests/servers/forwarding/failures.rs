@@ -1,6 +1,5 @@
-//! Writers that fall silent, shut down or cannot commit, and lock nodes that fail.
+//! Writers that fall silent or cannot commit, and lock nodes that fail.
 
-use rustix::process::Signal;
 use serde_json::json;
 use testkit::{Mode, Port, Proxy, eventually};
 
@@ -36,18 +35,6 @@ async fn a_forwarded_request_with_a_lost_reply_is_applied_once_and_not_marked_re
     let retry = deliver(deliveries).await.replayed();
     assert_eq!(retry["stock"], 100 + deliveries);
     assert!(pair.sender.service.log().contains("passed over"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_writer_that_shuts_down_forwards_to_its_successor_without_errors() {
-    let pair = Pair::open().await;
-    let buyer = keep_hot(&pair.sender.client, 1);
-    until_forwarded(&pair.sender.client, 1).await;
-    pair.writer.service.signal(Signal::TERM);
-    eventually(async || figure(&pair.writer.client, SENT).await > 10.0).await;
-    assert!(!buyer.is_finished(), "a request has failed");
-    assert!(!pair.writers_buyer.unwrap().is_finished());
-    assert_eq!(pair.sender.service.log(), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,15 +1,11 @@
-//! Requests that a lock or the database delays beyond their timeout.
+//! Requests that the database delays beyond their timeout.
 
 use std::time::Duration;
 
 use serde_json::json;
-use testkit::{RedisServer, SqlServer, eventually};
+use testkit::{SqlServer, eventually};
 
-use crate::support::backends::{Backend, locks};
-use crate::support::program::Service;
-use crate::support::records;
 use crate::support::service::{Client, config, open};
-use crate::support::worker::urls;
 
 /// A service with row locks on `server`, with one record. It ends when the second value is dropped.
 async fn on_rows_of(server: &SqlServer, request_timeout: Duration) -> (Client, impl Sized) {
@@ -58,36 +54,4 @@ async fn a_read_that_takes_too_long_fails_with_503_timeout() {
         .is_problem(503, "timeout");
     server.resume().await.unwrap();
     client.get("/v1/stocks?variant_id=1").await.ok();
-}
-
-/// Another client holds the lock. The refusal comes before the timeout of the request, which would
-/// answer `outcome_unknown`. Nothing changes when the lock is free later.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_timed_out_waiting_for_a_lease_is_not_applied_later() {
-    let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
-    let nodes = nodes.unwrap();
-    let (key, urls) = (
-        records::make(backend.row_lock().as_ref(), 10).await,
-        urls(&nodes),
-    );
-    let settings = [
-        ("DATABASE_URL", &*backend.url),
-        ("REDLOCK_NODES", &*urls),
-        ("REDLOCK_RESTART_GUARD", "off"),
-    ];
-    let service =
-        Service::start(&[&settings[..], &[("STOCK_REQUEST_TIMEOUT", "2")]].concat()).await;
-    let other = locks(&nodes).lock(key.lock_key()).await.unwrap();
-
-    let (path, body) = (
-        format!("/v1/stocks/{}/0/lock", key.variant_id),
-        json!({"quantity": 1, "request_id": "one"}),
-    );
-    let answer = service.client.post(&path, body).await;
-    answer.is_problem(503, "lock_contended");
-
-    other.release().await.unwrap();
-    let body = json!({"quantity": 1, "request_id": "two"});
-    let answer = service.client.post(&path, body).await.ok();
-    assert_eq!(answer["version"], 1, "nothing was done before: {answer}");
 }

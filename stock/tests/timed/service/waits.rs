@@ -1,12 +1,16 @@
-//! The service drains as long as it is told to.
+//! The service drains, and waits for a lease, as long as it is told to.
 
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde_json::json;
 use tempfile::TempDir;
+use testkit::RedisServer;
 
+use crate::support::backends::{Backend, locks};
 use crate::support::program::Service;
+use crate::support::records;
+use crate::support::worker::urls;
 
 /// During a rolling update, load balancers need some seconds to notice that an instance ends.
 #[tokio::test]
@@ -32,4 +36,36 @@ async fn requests_are_served_for_a_while_after_sigterm() {
     assert_eq!(program.client.get("/healthz").await.status, 200);
     assert_eq!(program.ended().await, Some(0));
     assert!(signalled.elapsed() >= Duration::from_secs(3));
+}
+
+/// Another client holds the lock. The refusal comes before the timeout of the request, which would
+/// answer `outcome_unknown`. Nothing changes when the lock is free later.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_timed_out_waiting_for_a_lease_is_not_applied_later() {
+    let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
+    let nodes = nodes.unwrap();
+    let (key, urls) = (
+        records::make(backend.row_lock().as_ref(), 10).await,
+        urls(&nodes),
+    );
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("REDLOCK_NODES", &*urls),
+        ("REDLOCK_RESTART_GUARD", "off"),
+    ];
+    let service =
+        Service::start(&[&settings[..], &[("STOCK_REQUEST_TIMEOUT", "2")]].concat()).await;
+    let other = locks(&nodes).lock(key.lock_key()).await.unwrap();
+
+    let (path, body) = (
+        format!("/v1/stocks/{}/0/lock", key.variant_id),
+        json!({"quantity": 1, "request_id": "one"}),
+    );
+    let answer = service.client.post(&path, body).await;
+    answer.is_problem(503, "lock_contended");
+
+    other.release().await.unwrap();
+    let body = json!({"quantity": 1, "request_id": "two"});
+    let answer = service.client.post(&path, body).await.ok();
+    assert_eq!(answer["version"], 1, "nothing was done before: {answer}");
 }

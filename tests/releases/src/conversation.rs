@@ -110,6 +110,8 @@ async fn ask(
 ) -> anyhow::Result<Value> {
     if request.get("arguments").is_some() {
         site.ask(stock, request).await
+    } else if request["path"] == "/readyz" {
+        instance.probe(request).await
     } else {
         instance.ask(request).await
     }

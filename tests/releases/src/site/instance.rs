@@ -1,8 +1,10 @@
 //! A running `stock serve`, and its HTTP client.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Context, ensure};
 use serde_json::{Map, Value, json};
-use testkit::StockServer;
+use testkit::{PATIENCE, StockServer};
 
 use super::TOKEN;
 
@@ -50,6 +52,19 @@ impl Instance {
     /// Sends a `GET`.
     pub async fn get(&self, path: &str) -> anyhow::Result<Value> {
         self.ask(&json!({"method": "GET", "path": path})).await
+    }
+
+    /// Repeats a request for `/readyz` until the status is `ready`, or [`PATIENCE`] is over.
+    /// Returns the last answer. The probe has time limits, which a busy machine can exceed.
+    pub(crate) async fn probe(&self, request: &Value) -> anyhow::Result<Value> {
+        let started = Instant::now();
+        loop {
+            let answer = self.ask(request).await?;
+            if answer["body"]["status"] == "ready" || started.elapsed() > PATIENCE {
+                return Ok(answer);
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
     }
 
     /// Sends a request that must succeed, and returns the body of its answer.

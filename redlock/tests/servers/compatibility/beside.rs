@@ -81,7 +81,9 @@ async fn tokens_grow_while_old_and_current_versions_alternate_and_counters_expir
 async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases()
 -> anyhow::Result<()> {
     const CHANNEL: &str = "redlock:released:job";
-    let (servers, urls) = nodes().await?;
+    // With several nodes, a holder might lack the one to which this test listens.
+    let server = RedisServer::start().await?;
+    let urls = [server.url()];
     let (old, present) = (programs::of_release("redlock")?, manager(&urls));
     let mut notices = redis::Client::open(&*urls[0])?.get_async_pubsub().await?;
     notices.subscribe(CHANNEL).await?;
@@ -93,7 +95,7 @@ async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases(
     // This test is one of the listeners.
     let until_listeners = async |count| {
         let expected = Reply::List(vec![CHANNEL.into(), Reply::Int(count)]);
-        let listeners = || command(&servers[0], &["PUBSUB", "NUMSUB", CHANNEL]);
+        let listeners = || command(&server, &["PUBSUB", "NUMSUB", CHANNEL]);
         eventually(async || listeners().await == expected).await;
     };
 
@@ -106,10 +108,13 @@ async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases(
     let second_token = second.token().await?;
     until_listeners(1).await;
 
-    let third = tokio::spawn(present.lock("job").wait(60 * SECOND));
+    let third = tokio::spawn(present.lock("job").owner("present").wait(60 * SECOND));
     until_listeners(2).await;
     second.release().await;
-    assert!(next_notice().await?.starts_with("release:"));
+    // The next notice must come from the release. Its text means nothing to a waiter: cbd55d1
+    // publishes the name of its manager, and later releases the value of the lock.
+    let notice = next_notice().await?;
+    assert!(!notice.starts_with("present:"), "{notice}");
     let third_token = third.await??.fence().get();
     assert!(first_token < second_token && second_token < third_token);
     Ok(())

@@ -111,7 +111,7 @@ async fn ask(
     if request.get("arguments").is_some() {
         site.ask(stock, request).await
     } else if request["path"] == "/readyz" {
-        instance.probe(request).await
+        instance.ask_until_ready(request).await
     } else {
         instance.ask(request).await
     }

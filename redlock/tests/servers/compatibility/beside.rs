@@ -81,7 +81,7 @@ async fn tokens_grow_while_old_and_current_versions_alternate_and_counters_expir
 async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases()
 -> anyhow::Result<()> {
     const CHANNEL: &str = "redlock:released:job";
-    // With several nodes, a holder might lack the one to which this test listens.
+    // With several nodes, a holder's quorum might not include the node to which this test listens.
     let server = RedisServer::start().await?;
     let urls = [server.url()];
     let (old, present) = (programs::of_release("redlock")?, manager(&urls));
@@ -111,10 +111,13 @@ async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases(
     let third = tokio::spawn(present.lock("job").owner("present").wait(60 * SECOND));
     until_listeners(2).await;
     second.release().await;
-    // The next notice must come from the release. Its text means nothing to a waiter: cbd55d1
-    // publishes the name of its manager, and later releases the value of the lock.
     let notice = next_notice().await?;
     assert!(!notice.starts_with("present:"), "{notice}");
+    // A notice has the lock's value, which begins with the owner. The exception is cbd55d1, the
+    // only version without the program `reader`: it publishes the name of its manager.
+    if programs::of_release("reader")?.exists() {
+        assert!(notice.starts_with("release:"), "{notice}");
+    }
     let third_token = third.await??.fence().get();
     assert!(first_token < second_token && second_token < third_token);
     Ok(())

@@ -56,7 +56,7 @@ impl Instance {
 
     /// Repeats a request for `/readyz` until the status is `ready`, or [`PATIENCE`] is over.
     /// Returns the last answer. The probe has time limits, which a busy machine can exceed.
-    pub(crate) async fn probe(&self, request: &Value) -> anyhow::Result<Value> {
+    pub(crate) async fn ask_until_ready(&self, request: &Value) -> anyhow::Result<Value> {
         let started = Instant::now();
         loop {
             let answer = self.ask(request).await?;

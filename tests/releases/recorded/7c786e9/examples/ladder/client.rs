@@ -1,0 +1,181 @@
+//! A client that can die or pause between any two of its commands.
+//!
+//! Locks fail in the gaps between commands, but in practice a gap is hit once in a million times.
+//! Here a schedule chooses the gap. The lock itself is written in the usual way.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::Context as _;
+use redis::aio::MultiplexedConnection;
+use redis::{Cmd, FromRedisValue, Script};
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+
+/// The present activity of a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Acquire,
+    Work,
+    Release,
+}
+
+/// Before this command of a phase. The first command is 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Before(pub(crate) Phase, pub(crate) u32);
+
+/// What happens to a client at a point.
+#[derive(Debug)]
+enum Fate {
+    Lives,
+    Dies(Before),
+    Pauses(Before, Arc<Gate>),
+}
+
+/// Synchronises a paused client with its schedule.
+#[derive(Debug, Default)]
+struct Gate {
+    reached: Notify,
+    open: Notify,
+}
+
+/// The process is dead, so the rest of its code does not run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Died;
+
+impl fmt::Display for Died {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the client died")
+    }
+}
+
+impl std::error::Error for Died {}
+
+/// A process that uses a lock, with its own connection.
+#[derive(Debug)]
+pub(crate) struct Client {
+    connection: MultiplexedConnection,
+    phase: Phase,
+    commands: u32,
+    fate: Fate,
+    clock_ahead: Duration,
+}
+
+impl Client {
+    /// Connects to the server at `url`.
+    pub(crate) async fn connect(url: &str) -> anyhow::Result<Self> {
+        let connection = redis::Client::open(url)?
+            .get_multiplexed_async_connection()
+            .await?;
+        Ok(Self {
+            connection,
+            phase: Phase::Work,
+            commands: 0,
+            fate: Fate::Lives,
+            clock_ahead: Duration::ZERO,
+        })
+    }
+
+    /// Lets the client die at this point.
+    pub(crate) fn dying(mut self, at: Before) -> Self {
+        self.fate = Fate::Dies(at);
+        self
+    }
+
+    /// Sets the client's clock ahead of all others.
+    pub(crate) fn with_clock_ahead(mut self, by: Duration) -> Self {
+        self.clock_ahead = by;
+        self
+    }
+
+    /// Begins a phase. The commands of the phase are counted from here.
+    pub(crate) fn enter(&mut self, phase: Phase) {
+        self.phase = phase;
+        self.commands = 0;
+    }
+
+    /// The time of day by this client's clock, in milliseconds.
+    pub(crate) fn now_ms(&self) -> anyhow::Result<u64> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH)? + self.clock_ahead;
+        Ok(u64::try_from(now.as_millis())?)
+    }
+
+    /// Sends one command.
+    pub(crate) async fn ask<T: FromRedisValue>(&mut self, command: &Cmd) -> anyhow::Result<T> {
+        self.meet_fate().await?;
+        Ok(command.query_async(&mut self.connection).await?)
+    }
+
+    /// Runs one script, which is one command.
+    pub(crate) async fn run<T: FromRedisValue>(
+        &mut self,
+        lua: &str,
+        key: &str,
+        args: &[&str],
+    ) -> anyhow::Result<T> {
+        self.meet_fate().await?;
+        let script = Script::new(lua);
+        let mut call = script.key(key);
+        for arg in args {
+            call.arg(*arg);
+        }
+        Ok(call.invoke_async(&mut self.connection).await?)
+    }
+
+    async fn meet_fate(&mut self) -> anyhow::Result<()> {
+        self.commands += 1;
+        let here = Before(self.phase, self.commands);
+        match &self.fate {
+            Fate::Dies(at) if *at == here => return Err(Died.into()),
+            Fate::Pauses(at, gate) if *at == here => {
+                gate.reached.notify_one();
+                gate.open.notified().await;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// A client that runs on its own, up to the point where it pauses.
+pub(crate) struct Paused<T> {
+    gate: Arc<Gate>,
+    state: State<T>,
+}
+
+enum State<T> {
+    Running(JoinHandle<anyhow::Result<T>>),
+    Ended(anyhow::Result<T>),
+}
+
+impl<T: Send + 'static> Paused<T> {
+    /// Lets `client` do `work` until it reaches the point, or until the end of the work.
+    pub(crate) async fn before<F, W>(
+        at: Before,
+        mut client: Client,
+        work: W,
+    ) -> anyhow::Result<Self>
+    where
+        W: FnOnce(Client) -> F,
+        F: Future<Output = anyhow::Result<T>> + Send + 'static,
+    {
+        let gate = Arc::new(Gate::default());
+        client.fate = Fate::Pauses(at, Arc::clone(&gate));
+        let mut task = tokio::spawn(work(client));
+        let state = tokio::select! {
+            () = gate.reached.notified() => State::Running(task),
+            result = &mut task => State::Ended(result.context("a client panicked")?),
+        };
+        Ok(Self { gate, state })
+    }
+
+    /// Lets the client finish its work.
+    pub(crate) async fn go_on(self) -> anyhow::Result<T> {
+        self.gate.open.notify_one();
+        match self.state {
+            State::Running(task) => task.await.context("a client panicked")?,
+            State::Ended(result) => result,
+        }
+    }
+}

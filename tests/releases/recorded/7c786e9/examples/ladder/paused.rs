@@ -1,0 +1,124 @@
+//! Rungs 12 and 13: a holder that is paused for longer than its lease, and a store that refuses
+//! late writes.
+
+use std::sync::mpsc;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use redis::cmd;
+use redlock::FencingToken;
+use tokio::sync::oneshot;
+
+use super::client::Client;
+use super::one_node::over;
+use super::table::Row;
+use super::world::World;
+
+const FENCED_WRITE: &str = include_str!("fenced_write.lua");
+
+/// The first holder is paused for this time. It is long enough to renew the second lease on a busy
+/// machine.
+const TTL: Duration = Duration::from_secs(2);
+
+/// Whether the store checks tokens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Store {
+    TakesAnything,
+    ChecksTheToken,
+}
+
+pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
+    // In parallel, because the tests mostly wait.
+    let (seen, seen_then) = tokio::try_join!(
+        world.few_trials(|key| overwritten(world, Store::TakesAnything, key)),
+        world.few_trials(|key| overwritten(world, Store::ChecksTheToken, key)),
+    )?;
+    Ok(Row {
+        rung: "Redlock, and a paused holder",
+        flaw: "the holder wakes after its lease and overwrites newer work",
+        seen,
+        fixed_by: "fencing tokens, checked by the store",
+        seen_then,
+    })
+}
+
+/// The first holder is paused between its check of the lease and its write. Does its old work
+/// overwrite the second holder's work?
+async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result<bool> {
+    let (holds, held) = oneshot::channel();
+    let (wake, woken) = mpsc::channel();
+    let first = {
+        let (world, key) = (world.clone(), key.clone());
+        // A thread stands for the paused process.
+        tokio::task::spawn_blocking(move || stand_still(&world, store, &key, holds, &woken))
+    };
+    held.await.context("the first client never got the lock")?;
+    let second = over(world.nodes())?;
+    let guard = second.lock(key.as_str()).ttl(TTL).await?;
+    write(
+        &mut world.client().await?,
+        store,
+        &key,
+        "new",
+        guard.fence(),
+    )
+    .await?;
+    wake.send(()).context("the first holder is gone")?;
+    first.await??;
+    let value: String = world
+        .client()
+        .await?
+        .ask(cmd("HGET").arg(cell(&key)).arg("value"))
+        .await?;
+    ensure!(guard.is_valid(), "the second holder lost its lease");
+    guard.release().await?;
+    Ok(value == "old")
+}
+
+fn stand_still(
+    world: &World,
+    store: Store,
+    key: &str,
+    holds: oneshot::Sender<()>,
+    woken: &mpsc::Receiver<()>,
+) -> anyhow::Result<()> {
+    let process = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    process.block_on(async {
+        let redlock = over(world.nodes())?;
+        // Not renewed, because a paused process sends nothing.
+        let guard = redlock.lock(key).ttl(TTL).renew(false).await?;
+        let mut client = world.client().await?;
+        ensure!(guard.is_valid(), "it was just acquired");
+        let _ = holds.send(());
+        woken.recv()?;
+        write(&mut client, store, key, "old", guard.fence()).await
+    })
+}
+
+async fn write(
+    client: &mut Client,
+    store: Store,
+    key: &str,
+    value: &str,
+    fence: FencingToken,
+) -> anyhow::Result<()> {
+    let cell = cell(key);
+    match store {
+        Store::TakesAnything => {
+            client
+                .ask(cmd("HSET").arg(cell).arg("value").arg(value))
+                .await
+        }
+        Store::ChecksTheToken => {
+            client
+                .run(FENCED_WRITE, &cell, &[value, &fence.to_string()])
+                .await
+        }
+    }
+}
+
+fn cell(key: &str) -> String {
+    format!("{key}:cell")
+}

@@ -1,0 +1,149 @@
+//! Rungs 4 to 6: `SET NX PX`, released by a plain `DEL`, by `GET` and `DEL` with an owner's value,
+//! and by a compare-and-delete script.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use redis::cmd;
+
+use super::client::{Before, Client, Paused, Phase};
+use super::lock::{Lock, acquire, millis, owner, release};
+use super::table::Row;
+use super::world::{LONG, World};
+
+const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
+
+/// Every holder uses the same value, and deletes any key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SetNxPx;
+
+impl Lock for SetNxPx {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
+        set(client, key, "1".to_owned(), ttl).await
+    }
+
+    async fn give_back(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
+        client.ask(cmd("DEL").arg(key)).await
+    }
+}
+
+/// Every holder has its own value, and compares it before it deletes the key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OwnerGetThenDel;
+
+impl Lock for OwnerGetThenDel {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
+        set(client, key, owner(), ttl).await
+    }
+
+    async fn give_back(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+        let held: Option<String> = client.ask(cmd("GET").arg(key)).await?;
+        if held.as_deref() == Some(value) {
+            client.ask::<()>(cmd("DEL").arg(key)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Compares and deletes in one script. This is the standard lock for one server.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CompareAndDelete;
+
+impl Lock for CompareAndDelete {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
+        set(client, key, owner(), ttl).await
+    }
+
+    async fn give_back(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+        client.run(COMPARE_AND_DELETE, key, &[value]).await
+    }
+}
+
+async fn set(
+    client: &mut Client,
+    key: &str,
+    value: String,
+    ttl: Duration,
+) -> anyhow::Result<Option<String>> {
+    let set: Option<String> = client
+        .ask(
+            cmd("SET")
+                .arg(key)
+                .arg(&value)
+                .arg("NX")
+                .arg("PX")
+                .arg(millis(ttl)),
+        )
+        .await?;
+    Ok(set.map(|_| value))
+}
+
+pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
+    let releasing = Before(Phase::Release, 1);
+    Ok(Row {
+        rung: "SET NX EX, and DEL",
+        flaw: "a late holder deletes another client's lock: two holders",
+        seen: world
+            .trials(|key| two_at_once(world, SetNxPx, releasing, key))
+            .await?,
+        fixed_by: "an owner's value, GET before DEL",
+        seen_then: world
+            .trials(|key| two_at_once(world, OwnerGetThenDel, releasing, key))
+            .await?,
+    })
+}
+
+pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
+    let between = Before(Phase::Release, 2);
+    Ok(Row {
+        rung: "owner's value, GET then DEL",
+        flaw: "the lock expires after GET: DEL deletes the next holder's",
+        seen: world
+            .trials(|key| two_at_once(world, OwnerGetThenDel, between, key))
+            .await?,
+        fixed_by: "compare-and-delete in Lua",
+        // A script is a single command, so the pause comes before it.
+        seen_then: world
+            .trials(|key| two_at_once(world, CompareAndDelete, Before(Phase::Release, 1), key))
+            .await?,
+    })
+}
+
+/// The first holder releases late: its lock has expired, and the second client has it. Does the
+/// third client get it too?
+async fn two_at_once(
+    world: &World,
+    lock: impl Lock,
+    late: Before,
+    key: String,
+) -> anyhow::Result<bool> {
+    let name = key.clone();
+    let first = Paused::before(late, world.client().await?, async move |mut client| {
+        let value = acquire(lock, &mut client, &name, LONG)
+            .await?
+            .context("the lock is not free")?;
+        release(lock, &mut client, &name, &value).await
+    })
+    .await?;
+    world.expire(&key).await?;
+    let (mut second, mut third) = (world.client().await?, world.client().await?);
+    let value = acquire(lock, &mut second, &key, LONG).await?;
+    ensure!(value.is_some(), "the first lock had expired");
+    first.go_on().await?;
+    Ok(acquire(lock, &mut third, &key, LONG).await?.is_some())
+}

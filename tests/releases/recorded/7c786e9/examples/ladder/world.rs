@@ -1,0 +1,100 @@
+//! The servers, and the trials.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use redis::cmd;
+use testkit::RedisServer;
+
+use super::client::Client;
+use super::table::Seen;
+
+/// A ttl that expires during a trial.
+pub(crate) const SHORT: Duration = Duration::from_millis(100);
+/// A ttl that does not expire during a trial.
+pub(crate) const LONG: Duration = Duration::from_secs(30);
+/// How long a lock node may take to answer.
+pub(crate) const PATIENT: Duration = Duration::from_secs(2);
+
+/// The number of trials of each schedule. Schedules are deterministic, and these trials show it.
+const TRIALS: usize = 20;
+/// The number of trials that need threads and seconds.
+const FEW_TRIALS: usize = 5;
+
+/// One server for the simple locks, and three for Redlock.
+#[derive(Clone, Debug)]
+pub(crate) struct World {
+    server: Arc<RedisServer>,
+    nodes: Arc<Vec<RedisServer>>,
+    keys: Arc<AtomicUsize>,
+}
+
+impl World {
+    /// Starts the servers.
+    pub(crate) async fn start() -> anyhow::Result<Self> {
+        let nodes = RedisServer::fleet(3).await?;
+        Ok(Self {
+            server: Arc::new(RedisServer::start().await?),
+            nodes: Arc::new(nodes),
+            keys: Arc::default(),
+        })
+    }
+
+    /// The single server.
+    pub(crate) fn server(&self) -> &RedisServer {
+        &self.server
+    }
+
+    /// Redlock's nodes.
+    pub(crate) fn nodes(&self) -> &[RedisServer] {
+        &self.nodes
+    }
+
+    /// Connects another client to the single server.
+    pub(crate) async fn client(&self) -> anyhow::Result<Client> {
+        Client::connect(&self.server.url()).await
+    }
+
+    /// A unique key.
+    pub(crate) fn key(&self) -> String {
+        format!("lock:{}", self.keys.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// Runs many trials of a schedule at once, each with its own key. The schedule returns whether
+    /// the flaw appeared.
+    pub(crate) async fn trials<F>(&self, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
+    where
+        F: Future<Output = anyhow::Result<bool>>,
+    {
+        self.run(TRIALS, schedule).await
+    }
+
+    /// Runs a few trials.
+    pub(crate) async fn few_trials<F>(&self, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
+    where
+        F: Future<Output = anyhow::Result<bool>>,
+    {
+        self.run(FEW_TRIALS, schedule).await
+    }
+
+    async fn run<F>(&self, trials: usize, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
+    where
+        F: Future<Output = anyhow::Result<bool>>,
+    {
+        let mut seen = Seen::none_of(trials);
+        for showed in try_join_all((0..trials).map(|_| schedule(self.key()))).await? {
+            seen.count(showed);
+        }
+        Ok(seen)
+    }
+
+    /// Lets the key expire now. A short ttl could end too early on a busy machine.
+    pub(crate) async fn expire(&self, key: &str) -> anyhow::Result<()> {
+        self.client()
+            .await?
+            .ask(cmd("PEXPIRE").arg(key).arg(0))
+            .await
+    }
+}

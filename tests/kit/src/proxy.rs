@@ -6,7 +6,7 @@ mod pump;
 mod timer;
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{LazyLock, mpsc};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use hook::Hook;
 pub use hook::{Delivery, Direction};
-use pump::pump;
+use pump::{Flow, pump};
 
 /// The thread of all proxies. On the caller's runtime, a busy caller would make each delay longer.
 static NETWORK: LazyLock<Runtime> = LazyLock::new(|| {
@@ -51,14 +51,35 @@ pub enum Mode {
     },
 }
 
-/// The present mode of the proxy, for all its connections.
+/// The connections that a mode applies to, by the address from which they come.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Sources {
+    All,
+    Only(IpAddr),
+    AllBut(IpAddr),
+}
+
+/// The present mode of the proxy.
 #[derive(Debug, Clone, Copy)]
 struct Order {
     /// The server for new connections.
     upstream: SocketAddr,
     mode: Mode,
+    sources: Sources,
     // The number of resets. A connection ends when it changes.
     resets: u64,
+}
+
+impl Order {
+    /// The mode of a connection that comes from `source`.
+    fn mode_for(&self, source: IpAddr) -> Mode {
+        let applies = match self.sources {
+            Sources::All => true,
+            Sources::Only(address) => source == address,
+            Sources::AllBut(address) => source != address,
+        };
+        if applies { self.mode } else { Mode::Forward }
+    }
 }
 
 /// A proxy in front of one server. Dropping it closes its port and its connections.
@@ -103,6 +124,7 @@ impl Proxy {
         let (order, orders) = watch::channel(Order {
             upstream,
             mode: Mode::Forward,
+            sources: Sources::All,
             resets: 0,
         });
         let (open, closed) = mpsc::channel();
@@ -126,7 +148,15 @@ impl Proxy {
 
     /// Changes the mode of present and new connections.
     pub fn set(&self, mode: Mode) {
-        self.order.send_modify(|order| order.mode = mode);
+        self.set_for(Sources::All, mode);
+    }
+
+    /// The same for the connections from some `sources`. The others are forwarded.
+    pub(crate) fn set_for(&self, sources: Sources, mode: Mode) {
+        self.order.send_modify(|order| {
+            order.mode = mode;
+            order.sources = sources;
+        });
     }
 
     /// Sends new connections to another server. Present ones stay, as with the address of a managed
@@ -175,13 +205,14 @@ async fn carry(
     [on_requests, on_replies]: [Hook; 2],
     mut orders: watch::Receiver<Order>,
 ) -> io::Result<()> {
+    let source = client.peer_addr()?.ip();
     let resets = orders.borrow_and_update().resets;
     let was_reset = async |orders: &mut watch::Receiver<Order>| {
         let _ = orders.wait_for(|order| order.resets != resets).await;
     };
     let mut control = orders.clone();
     tokio::select! {
-        _ = orders.wait_for(|order| order.mode != Mode::BlackHole) => {}
+        _ = orders.wait_for(|order| order.mode_for(source) != Mode::BlackHole) => {}
         () = was_reset(&mut control) => return client.set_zero_linger(),
     }
     let upstream = orders.borrow().upstream;
@@ -190,14 +221,15 @@ async fn carry(
     server.set_nodelay(true)?;
     let (from_client, to_client) = client.split();
     let (from_server, to_server) = server.split();
+    let flow = |direction| Flow { source, direction };
     let carried = tokio::select! {
         // Resets come first. Otherwise delayed bytes could pass a connection that is reset.
         biased;
         () = was_reset(&mut control) => Err(io::ErrorKind::ConnectionReset.into()),
         done = async {
             tokio::try_join!(
-                pump(from_client, to_server, Direction::Requests, on_requests, orders.clone()),
-                pump(from_server, to_client, Direction::Replies, on_replies, orders.clone()),
+                pump(from_client, to_server, flow(Direction::Requests), on_requests, orders.clone()),
+                pump(from_server, to_client, flow(Direction::Replies), on_replies, orders.clone()),
             )
         } => done.map(drop),
     };

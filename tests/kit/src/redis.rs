@@ -2,6 +2,7 @@
 
 mod builder;
 mod cluster;
+mod machines;
 mod sentinel;
 mod sentinel_group;
 mod shared;
@@ -11,6 +12,7 @@ use std::net::SocketAddr;
 
 pub use builder::RedisBuilder;
 pub use cluster::RedisCluster;
+pub use machines::MACHINES;
 pub use sentinel::Sentinel;
 pub use sentinel_group::SentinelGroup;
 pub use shared::shared_redis;

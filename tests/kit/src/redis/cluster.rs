@@ -2,10 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use crate::error::StartError;
+use crate::error::{FaultError, StartError};
 use crate::eventually::eventually;
 use crate::port::Port;
-use crate::redis::{RedisBuilder, RedisServer};
+use crate::redis::{RedisBuilder, RedisServer, Restart};
 use crate::resp::Reply;
 
 /// The slots of each shard at the start.
@@ -81,6 +81,25 @@ impl RedisCluster {
         Ok(Self::of_one_shard().await?.shards.remove(0))
     }
 
+    /// Replaces `server`, a member of a cluster, with a new process at the same address. That
+    /// process is the only server of another cluster, and has all of its slots.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::restart`].
+    pub async fn reuse_address_of(server: &RedisServer) -> Result<(), FaultError> {
+        // A primary accepts the reset only if it is empty. A replica empties itself, and rejects
+        // `FLUSHALL`.
+        let _ = server.command(&["FLUSHALL"]).await;
+        run(server, "CLUSTER RESET HARD").await;
+        run(server, "CLUSTER SAVECONFIG").await;
+        server.restart(Restart::Empty).await?;
+        run(server, "FLUSHALL").await;
+        add_slots(server, 0..=16383).await;
+        until_shown(server, "CLUSTER INFO", "cluster_state:ok").await;
+        Ok(())
+    }
+
     fn empty() -> Self {
         Self {
             shards: Vec::new(),
@@ -93,9 +112,7 @@ impl RedisCluster {
     async fn with_shards(mut self, ranges: &[RangeInclusive<u16>]) -> Result<Self, StartError> {
         for range in ranges {
             let shard = self.add_server().await?;
-            // Redis 6.2 has no ADDSLOTSRANGE.
-            let slots: Vec<_> = range.clone().map(|slot| slot.to_string()).collect();
-            run(&shard, &format!("CLUSTER ADDSLOTS {}", slots.join(" "))).await;
+            add_slots(&shard, range.clone()).await;
             self.shards.push(shard);
         }
         for shard in &self.shards {
@@ -213,6 +230,12 @@ impl RedisCluster {
         }
         Ok(server)
     }
+}
+
+async fn add_slots(server: &RedisServer, range: RangeInclusive<u16>) {
+    // Redis 6.2 has no ADDSLOTSRANGE.
+    let slots: Vec<_> = range.map(|slot| slot.to_string()).collect();
+    run(server, &format!("CLUSTER ADDSLOTS {}", slots.join(" "))).await;
 }
 
 /// Runs `command`, whose words are separated by spaces, and returns the text of the reply.

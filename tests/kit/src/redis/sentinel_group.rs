@@ -1,11 +1,14 @@
 //! A primary with its replicas, and three Sentinels that know it as the service `locks`.
 
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::error::StartError;
 use crate::eventually::eventually_within;
-use crate::redis::{RedisServer, Sentinel};
+use crate::proxy::Mode;
+use crate::redis::machines::Machines;
+use crate::redis::{RedisBuilder, RedisServer, Sentinel};
 use crate::resp::Reply;
 
 /// The user of each Sentinel on the servers. So a test can cut one Sentinel off from one server.
@@ -20,6 +23,8 @@ pub struct SentinelGroup {
     pub servers: Vec<RedisServer>,
     /// Two of the three are a quorum.
     pub sentinels: Vec<Sentinel>,
+    /// `None` if they reach each other directly.
+    machines: Option<Machines>,
 }
 
 impl SentinelGroup {
@@ -30,38 +35,49 @@ impl SentinelGroup {
     ///
     /// As [`Sentinel::start`].
     pub async fn start(replicas: usize) -> Result<Self, StartError> {
+        Self::start_on(None, replicas).await
+    }
+
+    /// The same on three machines that can be [cut off](Self::cut_off). Each has a Sentinel, and
+    /// the server with the same number. This needs Linux, and Redis 7 or Valkey.
+    ///
+    /// # Errors
+    ///
+    /// As [`Sentinel::start`].
+    pub async fn on_machines(replicas: usize) -> Result<Self, StartError> {
+        Self::start_on(Some(Machines::start().await), replicas).await
+    }
+
+    async fn start_on(machines: Option<Machines>, replicas: usize) -> Result<Self, StartError> {
         let mut group = Self {
             servers: Vec::new(),
             sentinels: Vec::new(),
+            machines,
         };
         for _ in 0..=replicas {
             group.add_server().await?;
         }
         eventually_within(GOSSIP, async || group.replicas_of(0).await == replicas).await;
         for user in USERS {
-            let port = group.servers[0].port();
-            let settings = format!(
-                "sentinel monitor locks 127.0.0.1 {port} 2\nsentinel auth-user locks {user}\n\
-                 sentinel auth-pass locks secret"
-            );
-            group.sentinels.push(Sentinel::start(&settings).await?);
+            group.add_sentinel(user).await?;
         }
         eventually_within(GOSSIP, async || group.is_acquainted().await).await;
         Ok(group)
     }
 
     async fn add_server(&mut self) -> Result<(), StartError> {
-        let mut builder = RedisServer::builder()
-            .arg("--repl-diskless-sync-delay")
-            .arg("0");
-        for user in USERS {
-            for word in ["--user", user, "on", ">secret", "allchannels", "+@all"] {
-                builder = builder.arg(word);
-            }
-        }
+        let number = self.servers.len();
+        let mut arguments = vec!["--repl-diskless-sync-delay 0".to_owned()];
+        arguments.extend(USERS.map(|user| format!("--user {user} on >secret allchannels +@all")));
+        arguments.extend(self.machines.as_ref().map(|it| it.server_arguments(number)));
+        let words = arguments.iter().flat_map(|it| it.split(' '));
+        let builder = words.fold(RedisServer::builder(), RedisBuilder::arg);
         let server = builder.start().await?;
-        if let Some(primary) = self.servers.first() {
-            let port = primary.port().to_string();
+        if let Some(machines) = &self.machines {
+            machines.add_server(number, server.addr());
+        }
+        if number > 0 {
+            let port = self.announced_port(0).to_string();
             let following = server.command(&["REPLICAOF", "127.0.0.1", &port]).await;
             following.map_err(StartError::io("a replica does not respond"))?;
         }
@@ -69,12 +85,71 @@ impl SentinelGroup {
         Ok(())
     }
 
+    async fn add_sentinel(&mut self, user: &str) -> Result<(), StartError> {
+        let number = self.sentinels.len();
+        let place = self
+            .machines
+            .as_ref()
+            .map(|it| it.sentinel_settings(number));
+        let settings = format!(
+            "sentinel monitor locks 127.0.0.1 {} 2\nsentinel auth-user locks {user}\n\
+             sentinel auth-pass locks secret\n{}",
+            self.announced_port(0),
+            place.unwrap_or_default()
+        );
+        let sentinel = Sentinel::start(&settings).await?;
+        if let Some(machines) = &self.machines {
+            machines.add_sentinel(number, sentinel.addr());
+        }
+        self.sentinels.push(sentinel);
+        Ok(())
+    }
+
+    /// The port by which the Sentinels know server number `server`.
+    fn announced_port(&self, server: usize) -> u16 {
+        match &self.machines {
+            Some(machines) => machines.server_port(server),
+            None => self.servers[server].port(),
+        }
+    }
+
     /// The URL of the service, with all Sentinels.
     #[must_use]
     pub fn url(&self) -> String {
-        let address = |sentinel: &Sentinel| sentinel.addr().to_string();
-        let hosts: Vec<_> = self.sentinels.iter().map(address).collect();
-        format!("redis+sentinel://{}/locks", hosts.join(","))
+        service_url(self.sentinels.iter().map(Sentinel::addr))
+    }
+
+    /// The same for a client that runs on `machine`.
+    ///
+    /// # Panics
+    ///
+    /// If the group is not [on machines](Self::on_machines).
+    #[must_use]
+    pub fn url_on(&self, machine: usize) -> String {
+        service_url(self.machines().sentinels_for(machine))
+    }
+
+    /// Silently cuts `machine` off from the other two. Its server, its Sentinel and its clients
+    /// still reach each other. Only one machine can be cut off at a time.
+    ///
+    /// # Panics
+    ///
+    /// If the group is not [on machines](Self::on_machines).
+    pub fn cut_off(&self, machine: usize) {
+        self.machines().set(machine, Mode::BlackHole);
+    }
+
+    /// Ends the cut. What was sent meanwhile arrives now.
+    ///
+    /// # Panics
+    ///
+    /// If the group is not [on machines](Self::on_machines).
+    pub fn reconnect(&self, machine: usize) {
+        self.machines().set(machine, Mode::Forward);
+    }
+
+    fn machines(&self) -> &Machines {
+        self.machines.as_ref().expect("the group is on machines")
     }
 
     /// Whether each Sentinel knows all replicas and the other Sentinels.
@@ -92,7 +167,7 @@ impl SentinelGroup {
     /// Returns the number of the server that Sentinel number `sentinel` names, if it names one.
     pub async fn named_by(&self, sentinel: usize) -> Option<usize> {
         let port = self.sentinels[sentinel].named_port().await?;
-        self.servers.iter().position(|it| it.port() == port)
+        (0..self.servers.len()).find(|server| self.announced_port(*server) == port)
     }
 
     /// Whether server number `server` responds, and is a primary.
@@ -154,4 +229,9 @@ impl SentinelGroup {
         }
         Ok(())
     }
+}
+
+fn service_url(sentinels: impl IntoIterator<Item = SocketAddr>) -> String {
+    let hosts: Vec<_> = sentinels.into_iter().map(|it| it.to_string()).collect();
+    format!("redis+sentinel://{}/locks", hosts.join(","))
 }

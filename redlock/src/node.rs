@@ -25,7 +25,7 @@ pub(crate) use self::floor::LongCounters;
 pub use self::info::{NodeInfo, Role};
 pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
 pub use self::peers::Peers;
-pub(crate) use self::primary::{CONFIRMATION, NO_MAJORITY};
+pub(crate) use self::primary::{CONFIRMATION, LEAST_DOWN_AFTER, NO_MAJORITY, ONE_ADDRESS};
 #[cfg(feature = "tls-no-provider")]
 #[doc(hidden)]
 pub use self::redis::TlsFiles;
@@ -129,6 +129,8 @@ pub struct NodeStatus {
     pub(crate) response_time: Duration,
     /// Why the node keeps long counters, although the manager has no `remember_tokens`.
     pub(crate) long_counters: Option<LongCounters>,
+    /// The Sentinels' `down-after-milliseconds`, if it is too short for a machine that is cut off.
+    pub(crate) short_down_after: Option<Duration>,
     /// What an operator should know about the node's URL or its Sentinels.
     pub(crate) warnings: Option<Arc<[String]>>,
 }

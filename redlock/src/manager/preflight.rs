@@ -4,6 +4,7 @@ mod trial;
 mod twins;
 
 use std::fmt;
+use std::time::Duration;
 
 use self::trial::{Report, Trial, TrialResult};
 use super::Redlock;
@@ -11,7 +12,8 @@ use super::votes::Votes;
 use crate::background::with_timers;
 use crate::error::{Cause, NodeFailure, shown};
 use crate::node::{
-    LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED, WHOLE_CLUSTER,
+    LEAST_DOWN_AFTER, LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED,
+    WHOLE_CLUSTER,
 };
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
@@ -49,6 +51,7 @@ pub struct NodePreflight {
     #[doc(hidden)]
     #[deprecated(note = "use `ineligible`")]
     pub barred: Option<Cause>,
+    short_down_after: Option<Duration>,
 }
 
 impl Preflight {
@@ -57,12 +60,17 @@ impl Preflight {
         self.votes().has_quorum()
     }
 
-    /// Returns one line for each node that keeps long counters.
+    /// Returns one line for each node that keeps long counters, and for each one whose Sentinels
+    /// fail over too soon.
     #[doc(hidden)]
     pub fn notes(&self) -> impl Iterator<Item = String> {
-        self.nodes.iter().filter_map(|node| {
-            let note = node.long_counters.as_ref()?;
-            Some(format!("note: {}: {note}", node.node))
+        self.nodes.iter().flat_map(|node| {
+            let notes = [
+                node.long_counters.clone(),
+                node.short_down_after.map(down_after_note),
+            ];
+            let notes = notes.into_iter().flatten();
+            notes.map(|note| format!("note: {}: {note}", node.node))
         })
     }
 
@@ -186,7 +194,13 @@ impl Redlock {
         } else {
             problems.extend(NodeInfo::problems(info, self.max_ttl));
         }
-        problems.extend_from_slice(findings.status.warnings());
+        // One of the warnings may be the reason why the node does not vote, which is listed above.
+        let warnings = findings.status.warnings().iter();
+        problems.extend(
+            warnings
+                .filter(|it| **it != findings.status.detail)
+                .cloned(),
+        );
         let named = |problem| format!("{node}: {problem}");
         problems.into_iter().map(named).collect()
     }
@@ -226,6 +240,7 @@ impl Findings {
             ineligible,
             restricts_names,
             long_counters: long_counters.map(long_counters_note),
+            short_down_after: self.status.short_down_after,
         }
     }
 }
@@ -234,6 +249,15 @@ fn long_counters_note(reason: LongCounters) -> String {
     format!(
         "it keeps long counters, because {reason}: each name takes memory for 24 hours. With many \
          names, set a shorter remember_tokens"
+    )
+}
+
+fn down_after_note(down_after: Duration) -> String {
+    format!(
+        "down-after-milliseconds is {}, so a machine that is cut off with its clients can give two \
+         holders; set it to {} or more",
+        down_after.as_millis(),
+        LEAST_DOWN_AFTER.as_millis()
     )
 }
 

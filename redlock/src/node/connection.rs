@@ -15,7 +15,7 @@
 //!    cluster, the requests for one hash tag wait in one of the [lanes], which has one open call at
 //!    a time.
 //! 4. The exchange gives the response to the caller. Behind Sentinels, it first waits until they
-//!    confirm the server.
+//!    confirm the server. If the server turns out to be cut off, grants and renewals fail.
 //!
 //! | if a call | its requests |
 //! |---|---|
@@ -212,6 +212,10 @@ impl<S: Session + 'static> Connection<S> {
             publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
             long_counters: known.eligibility.long_counters(),
+            short_down_after: known
+                .eligibility
+                .primary()
+                .and_then(|it| it.short_down_after),
             ..NodeStatus::of(rejection.as_ref())
         }
     }

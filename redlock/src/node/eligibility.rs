@@ -100,6 +100,11 @@ impl Eligibility {
         })
     }
 
+    /// The server of the latest connection, if Sentinels have named it.
+    pub(crate) fn primary(&self) -> Option<&Primary> {
+        self.following.as_ref().map(|it| &it.primary)
+    }
+
     /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A
     /// fresh promotion counts like a fresh start.
     pub(crate) fn follow(&mut self, name: &str, primary: Primary, info: Option<&NodeInfo>) {
@@ -250,10 +255,14 @@ impl Eligibility {
         standing.is_disputed || self.clock.now() < since.after(CONFIRMATION)
     }
 
-    /// Returns why the node is no independent master, if it is a replica or has a `duplicate`.
+    /// Returns why the node is no independent master, if it is a replica, is cut off from its
+    /// Sentinels and replicas, or has a `duplicate`.
     fn unusable(&self, duplicate: Option<String>) -> Option<NodeError> {
         if self.is_replica {
             return Some(NodeError::unsent(Cause::Replica, ""));
+        }
+        if let Some(primary) = self.primary().filter(|it| it.is_cut_off()) {
+            return Some(primary.cut_off_error().into_unsent());
         }
         duplicate.map(|other| NodeError::unsent(Cause::SameServer { other }, ""))
     }

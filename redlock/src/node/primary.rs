@@ -1,6 +1,7 @@
 //! What a connection knows of a server that Sentinels have named. safety.md has the rules, under "A
 //! failover behind Sentinels".
 
+use std::fmt;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -15,6 +16,22 @@ pub(crate) const CONFIRMATION: Duration = Duration::from_secs(1);
 /// The start of the warning that the client goes on without a majority.
 pub(crate) const NO_MAJORITY: &str = "no majority of the Sentinels confirms the primary";
 
+/// The start of the warning that several Sentinels may stand behind the URL's only address.
+pub(crate) const ONE_ADDRESS: &str = "the URL has one address for";
+
+/// The responses of a primary that is cut off stop counting within this time. The Sentinels must
+/// not replace it sooner.
+pub(crate) const LEAST_DOWN_AFTER: Duration = Duration::from_secs(4);
+
+/// Says why the primary at `address` grants and renews nothing.
+pub(crate) fn cut_off(address: &impl fmt::Display) -> String {
+    format!(
+        "{NO_MAJORITY} {address}, and no replica follows it, so it may be cut off; locks resume \
+         when either is back. If the other machines are lost permanently, list only the surviving \
+         Sentinel in the URL"
+    )
+}
+
 /// The server of one connection, as the Sentinels see it.
 #[derive(Clone)]
 pub(crate) struct Primary {
@@ -23,6 +40,8 @@ pub(crate) struct Primary {
     /// For how long the Sentinels had named the server when the client connected. `None` if they
     /// do not tell.
     pub(crate) age: Option<Duration>,
+    /// The Sentinels' `down-after-milliseconds`, if it is less than [`LEAST_DOWN_AFTER`].
+    pub(crate) short_down_after: Option<Duration>,
     pub(crate) standing: watch::Receiver<Standing>,
 }
 
@@ -35,11 +54,19 @@ pub(crate) struct Standing {
     pub(crate) agreed_at: Option<Moment>,
     /// Whether the server has no majority, and a Sentinel names another one.
     pub(crate) is_disputed: bool,
+    /// Whether the server has neither a majority nor a replica. It grants and renews nothing then.
+    pub(crate) is_cut_off: bool,
     /// The address of another server that a majority names. The connection must end then.
     pub(crate) successor: Option<String>,
 }
 
 impl Standing {
+    /// Lets responses count at least until `moment`.
+    #[cfg(feature = "sentinel")]
+    pub(crate) fn confirm_until(&mut self, moment: Moment) {
+        self.confirmed_until = self.confirmed_until.max(Some(moment));
+    }
+
     fn confirms(&self, arrival: Moment) -> bool {
         self.confirmed_until.is_some_and(|until| arrival <= until)
     }
@@ -51,10 +78,22 @@ impl Primary {
         self.standing.borrow().confirms(clock.now())
     }
 
-    /// Waits until a response counts that has arrived by `arrival`. Fails if the Sentinels name
-    /// another server.
-    pub(crate) async fn confirmation(&mut self, arrival: Moment) -> Result<(), NodeError> {
-        self.wait_for(|standing| standing.confirms(arrival)).await
+    /// Whether the server has neither a majority nor a replica.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.standing.borrow().is_cut_off
+    }
+
+    /// Returns the error for grants and renewals while the server [is cut off](Self::is_cut_off).
+    pub(crate) fn cut_off_error(&self) -> NodeError {
+        NodeError::new(Cause::NotReady, cut_off(&self.addresses.join(" or ")))
+    }
+
+    /// Waits until a response that has arrived by `arrival` counts, or the server turns out to be
+    /// cut off. Returns whether the response counts. Fails if the Sentinels name another server.
+    pub(crate) async fn confirmation(&mut self, arrival: Moment) -> Result<bool, NodeError> {
+        self.wait_for(|it| it.confirms(arrival) || it.is_cut_off)
+            .await?;
+        Ok(self.standing.borrow().confirms(arrival))
     }
 
     /// Waits until the Sentinels name another server, and returns the error of the connection.

@@ -9,6 +9,8 @@ mod floor;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod hosts;
 mod introspect;
+#[cfg(any(feature = "cluster", feature = "sentinel"))]
+mod patience;
 mod permissions;
 mod reply;
 mod scan;
@@ -157,11 +159,12 @@ impl RedisNode {
             }
             #[cfg(feature = "cluster")]
             Kind::Cluster => {
-                let url = Arc::new(url::cluster::ClusterUrl::parse(url)?);
+                let url = url::cluster::ClusterUrl::parse(url)?;
                 let name = url.name.clone();
+                let cluster = Arc::new(whole_cluster::Cluster::new(url));
                 Ok(Self::new(name, true, dialer, move |dialer, progress| {
-                    let url = Arc::clone(&url);
-                    async move { whole_cluster::connect(url, dialer, &progress).await }.boxed()
+                    let cluster = Arc::clone(&cluster);
+                    async move { whole_cluster::connect(&cluster, dialer, &progress).await }.boxed()
                 }))
             }
             #[cfg(feature = "sentinel")]

@@ -50,9 +50,14 @@ pub(crate) struct Certificate {
 
 impl Certificate {
     pub(crate) fn new(is_ca: IsCa) -> Self {
+        Self::for_host("127.0.0.1", is_ca)
+    }
+
+    /// The same for another `host`.
+    pub(crate) fn for_host(host: &str, is_ca: IsCa) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let pair = KeyPair::generate().unwrap();
-        let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+        let mut params = CertificateParams::new([host.to_owned()]).unwrap();
         params.is_ca = is_ca;
         let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
         let (cert, key) = (path("cert.pem"), path("key.pem"));

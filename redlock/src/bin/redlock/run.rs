@@ -163,7 +163,8 @@ async fn lock_and_run(
     result
 }
 
-/// Warns each time that a node begins to go on without a majority of its Sentinels.
+/// Warns each time that a node loses the majority of its Sentinels, and once if its URL cannot give
+/// one.
 async fn warn_of_sentinels(redlock: &Redlock, output: Output) -> Infallible {
     let mut earlier = Vec::new();
     loop {

@@ -100,8 +100,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             tokio::select! {
                 biased;
                 Some((call, response)) = self.open.next() => {
-                    let confirmed = self.confirmed(call).await;
-                    let call = confirmed.inspect_err(|_| self.session.discard_undelivered())?;
+                    let confirmed = self.confirmed(call, response).await;
+                    let (call, response) = confirmed.inspect_err(|_| self.session.discard_undelivered())?;
                     self.handle_response(call, response)?;
                 }
                 error = sentinels::replaced(&mut self.primary), if self.primary.is_some() => {

@@ -17,10 +17,11 @@ const ARGUMENTS: usize = 5;
 const BYTES: usize = 192;
 
 /// The letters of the plan: the terms of the request follow, they are the last ones that were
-/// given, or they are [`Terms::RELEASE`].
+/// given, or they are [`Terms::RELEASE`] or [`Terms::QUIET_RELEASE`].
 const NEW_TERMS: u8 = b't';
 const SAME_TERMS: u8 = b's';
 const RELEASE: u8 = b'r';
+const QUIET_RELEASE: u8 = b'q';
 
 /// The key of the floor and its timer. No counter has these names, because they lack a hash tag.
 /// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
@@ -46,9 +47,16 @@ impl fmt::Display for Floor {
     }
 }
 
+/// Whether the releases of a call publish the notices that they ask for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Notices {
+    Published,
+    Omitted,
+}
+
 /// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request
 /// needs it.
-pub(super) fn call(requests: &[Pending], floor: Floor) -> Cmd {
+pub(super) fn call(requests: &[Pending], floor: Floor, notices: Notices) -> Cmd {
     let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);
     let needs_floor = floor != Floor::Unseen && requests().any(Request::uses_counters);
@@ -64,12 +72,12 @@ pub(super) fn call(requests: &[Pending], floor: Floor) -> Cmd {
         command.write_arg(key.as_bytes());
     }
     command.arg(floor_keys);
-    let plan = plan(requests().map(Terms::of));
+    let plan = plan(requests().map(|request| Terms::of(request, notices)));
     command.write_arg(&plan);
     command.write_arg_fmt(floor);
     for (request, letter) in requests().zip(plan) {
         if letter == NEW_TERMS {
-            command.write_arg_fmt(Terms::of(request));
+            command.write_arg_fmt(Terms::of(request, notices));
         }
         command.arg(request.claim().map(|claim| claim.value()));
         command.arg(token(request).map(FencingToken::get));
@@ -112,6 +120,8 @@ fn plan(terms: impl Iterator<Item = Terms>) -> Vec<u8> {
     let letter = |terms| {
         if terms == Terms::RELEASE {
             RELEASE
+        } else if terms == Terms::QUIET_RELEASE {
+            QUIET_RELEASE
         } else if last_given.as_ref() == Some(&terms) {
             SAME_TERMS
         } else {
@@ -161,11 +171,13 @@ struct Terms {
 }
 
 impl Terms {
-    /// The usual release. NOTE: `lock.lua` has the same terms as `RELEASE_TERMS`.
+    /// The usual release, with and without a notice. NOTE: `lock.lua` has the same terms, as
+    /// `RELEASE_TERMS` and `QUIET_TERMS`.
     const RELEASE: Self = Self {
         notify: true,
-        ..Self::new("release")
+        ..Self::QUIET_RELEASE
     };
+    const QUIET_RELEASE: Self = Self::new("release");
 
     const fn new(operation: &'static str) -> Self {
         Self {
@@ -178,7 +190,7 @@ impl Terms {
         }
     }
 
-    fn of(request: &Request) -> Self {
+    fn of(request: &Request, notices: Notices) -> Self {
         let mut terms = Self::new(operation(request));
         terms.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
@@ -196,7 +208,7 @@ impl Terms {
             Request::Extend { ttl, .. } | Request::Heal { ttl, .. } => terms.ttl = *ttl,
             Request::Release { keep, notify, .. } => {
                 terms.ttl = *keep;
-                terms.notify = *notify;
+                terms.notify = *notify && notices == Notices::Published;
             }
             Request::Raise { .. } | Request::Inspect { .. } | Request::Info { .. } => {}
         }

@@ -24,13 +24,7 @@ pub(super) async fn send(
         // goes to the right shard.
         response = run(&mut cluster, &command).await;
     }
-    let is_down = code(&response) == Some("CLUSTERDOWN");
-    response.map_err(|error| match call_error(&error, &command) {
-        // The server may have left the cluster, and the caller's client does not reload the slots
-        // then. A spare connection does.
-        CallError::Rejected(failure) if is_down => CallError::Silent(failure),
-        other => other,
-    })
+    response.map_err(|error| call_error(&error, &command))
 }
 
 /// Sends `command`, and loads the script if the shard lacks it.
@@ -49,8 +43,25 @@ pub(super) fn call_error(error: &RedisError, command: &Cmd) -> CallError {
             let detail = format!("slot {slot} is being moved to another shard");
             CallError::Rejected(NodeError::new(Cause::NotReady, detail))
         }
+        // The server has left the cluster, or its name leads to another server by now. Only new
+        // connections show that, and the worker opens them for a silent shard.
+        _ if matches!(error.code(), Some("MOVED" | "CLUSTERDOWN")) => {
+            CallError::Silent(errors::node_error(error, None, true))
+        }
         _ => errors::cluster_error(error),
     }
+}
+
+pub(super) fn slots_question() -> Cmd {
+    redis::cmd("CLUSTER").arg("SLOTS").clone()
+}
+
+/// Whether the response to [`slots_question`] names more than one primary.
+pub(super) fn has_several_shards(response: &Value) -> bool {
+    let ranges = response.as_sequence().unwrap_or_default();
+    let mut primaries = ranges.iter().filter_map(|it| it.as_sequence()?.get(2));
+    let first = primaries.next();
+    primaries.any(|primary| Some(primary) != first)
 }
 
 /// Returns the slot of a call of a script. Its first key follows the script and the number of keys.

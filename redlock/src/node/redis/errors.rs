@@ -207,12 +207,14 @@ pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider";
 pub(super) const INSTALL_PROVIDER: &str = "call `install_default()` of your provider first, or \
     enable the feature `tls` of the crate `redlock`";
 
+const WRONG_NAME: &str = "not valid for name";
+
 /// Words in errors of TLS that only a change of settings ends, each with its advice. The redis
 /// crate passes on some of these errors as text only.
 const LASTING: [(&str, &str); 9] = [
     ("CaUsedAsEndEntity", MAKE_CERTIFICATE),
     ("UnsupportedCertVersion", MAKE_CERTIFICATE),
-    ("not valid for name", MAKE_CERTIFICATE),
+    (WRONG_NAME, MAKE_CERTIFICATE),
     ("invalid peer certificate", TRUST),
     ("alert: CertificateRequired", IDENTIFY),
     ("alert: BadCertificate", IDENTIFY),
@@ -258,11 +260,22 @@ pub(super) fn explain_connecting(
 #[cfg(feature = "cluster")]
 const NO_CLUSTER: [&str; 2] = ["cluster support disabled", "unknown command"];
 
+#[cfg(feature = "cluster")]
+const ANNOUNCE_NAMES: &str = "if the certificates have host names, write such names in the URL, and \
+    let each server announce its own: set cluster-announce-hostname, and \
+    cluster-preferred-endpoint-type hostname";
+
+#[cfg(feature = "cluster")]
+fn has_ip_address(address: &ConnectionAddr) -> bool {
+    matches!(address, ConnectionAddr::TcpTls { host, .. } if host.parse::<std::net::IpAddr>().is_ok())
+}
+
 /// Converts the error with which a `host` of a cluster has rejected the connection, or the question
 /// for its slots.
 #[cfg(feature = "cluster")]
 pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
-    if error.kind() == ErrorKind::AuthenticationFailed {
+    // The redis crate gives every rejection of `AUTH` this kind, even one that says "not now".
+    if error.kind() == ErrorKind::AuthenticationFailed && cause(error) != Cause::NotReady {
         return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
     }
     let failure = node_error(error, host.redis_settings().password(), true).into_unsent();
@@ -274,6 +287,9 @@ pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::Connection
     // password such as `pass` may occur in the phrases that we look for, and masking would break
     // the match.
     let text = error.to_string();
+    if text.contains(WRONG_NAME) && has_ip_address(host.addr()) {
+        return failure.with_advice(ANNOUNCE_NAMES).into_lasting();
+    }
     if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
         return failure.with_advice(advice).into_lasting();
     }

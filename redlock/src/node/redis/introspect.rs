@@ -25,6 +25,26 @@ pub(super) fn run_id(response: &Value) -> Option<String> {
     field(&text(response), "run_id").map(str::to_owned)
 }
 
+/// Returns the command whose response [`is_followed`] reads.
+#[cfg(feature = "sentinel")]
+pub(super) fn replicas_question() -> Cmd {
+    redis::cmd("INFO").arg("replication").clone()
+}
+
+/// Whether the server is a primary that has just heard from a replica. Each replica has a line like
+/// `slave0:ip=10.0.0.2,port=6379,state=online,offset=84,lag=1`.
+#[cfg(feature = "sentinel")]
+pub(super) fn is_followed(info: &Value) -> bool {
+    // A replica reports once a second, and the primary counts its lag in whole seconds.
+    const SHORT_LAGS: [&str; 3] = ["lag=0", "lag=1", "lag=2"];
+    let follows = |line: &str| {
+        let fields = || line.trim().split(',');
+        fields().any(|it| it == "state=online") && fields().any(|it| SHORT_LAGS.contains(&it))
+    };
+    let info = text(info);
+    field(&info, "role") == Some("master") && info.lines().any(follows)
+}
+
 /// Whether the server says that it is a Sentinel, in its response to `INFO`.
 pub(super) fn is_sentinel(info: &Value) -> bool {
     let info = text(info);
@@ -48,4 +68,29 @@ fn field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
 
 fn text(value: &Value) -> String {
     String::from_redis_value_ref(value).unwrap_or_default()
+}
+
+#[cfg(all(test, feature = "sentinel"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_primary_is_followed_only_by_an_online_replica_with_a_lag_of_0_to_2() {
+        for (role, replica, expected) in [
+            ("master", "state=online,offset=1,lag=0", true),
+            ("master", "state=online,offset=1,lag=2,type=replica", true),
+            ("master", "state=online,offset=1,lag=3", false),
+            ("master", "state=online,offset=1,lag=20", false),
+            ("master", "state=online,offset=1,lag=-1", false),
+            ("master", "state=wait_bgsave,offset=0,lag=0", false),
+            ("slave", "state=online,offset=1,lag=0", false),
+        ] {
+            let info = format!(
+                "role:{role}\r\nslave0:ip=a,port=1,state=online,offset=1,lag=9\r\n\
+                 slave1:ip=b,port=1,{replica}\r\n"
+            );
+            let is_followed = is_followed(&Value::BulkString(info.into()));
+            assert_eq!(is_followed, expected, "{role}, {replica}");
+        }
+    }
 }

@@ -16,7 +16,7 @@
 --
 -- Every word costs the node time, so most requests leave their terms out. ARGV[1] is the plan, with
 -- one letter for each request: `t` if its terms follow, `s` for the same terms as the last ones
--- that were given, and `r` for the usual release.
+-- that were given, `r` for the usual release, and `q` for the same release without a notice.
 --
 -- In KEYS a request is its lock keys, then their fencing counters, then the marks of waiting
 -- writers. Its lock keys are KEYS[first] to KEYS[last]. The counter of KEYS[i] is KEYS[i + count],
@@ -98,8 +98,9 @@ end
 
 -- Free locks --------------------------------------------------------------------------------------
 
--- The letters `t` and `r` of the plan, and the terms that `r` stands for.
-local NEW_TERMS, RELEASE, RELEASE_TERMS = 116, 114, 'release 1 0 0 0 1'
+-- The letters `t`, `r` and `q` of the plan, and the terms that `r` and `q` stand for.
+local NEW_TERMS, RELEASE, QUIET = 116, 114, 113
+local RELEASE_TERMS, QUIET_TERMS = 'release 1 0 0 0 1', 'release 1 0 0 0 0'
 
 -- The terms that were given last. The two times are nil unless they belong to a usual acquire.
 -- `usual_life` is the life of its counter.
@@ -120,12 +121,12 @@ local function run_usual(first, word, lowest, highest, extra)
   local letter = byte(plan, number + 1)
   while letter do
     local key = keys[first]
-    if letter == RELEASE then
+    if letter == RELEASE or letter == QUIET then
       local value = words[word]
       if run('GET', key) ~= value or run('DEL', key) ~= 1 then
         break
       end
-      local listeners = run('PUBLISH', CHANNEL .. key, value)
+      local listeners = letter == RELEASE and run('PUBLISH', CHANNEL .. key, value)
       if listeners ~= 0 and type(listeners) == 'number' then
         report(number + 1, listeners + 1)
       end
@@ -169,7 +170,8 @@ local function run_usual(first, word, lowest, highest, extra)
     letter = byte(plan, number + 1)
   end
   replies[1] = number
-  return first, word, letter and (letter == RELEASE and RELEASE_TERMS or last_terms)
+  local release_terms = letter == RELEASE and RELEASE_TERMS or letter == QUIET and QUIET_TERMS
+  return first, word, release_terms or letter and last_terms
 end
 
 -- Most calls end here. Creating the functions below costs a node more than a free lock does.

@@ -4,7 +4,7 @@
 //! A task for each Sentinel keeps [asking](question), and puts the latest response on a [board].
 //! Each new connection [chooses its server](discovery) from the board. A [follower] then tells the
 //! connection whether the Sentinels still confirm that server. Both count the responses with a
-//! [tally].
+//! [tally]. Without a majority, the follower checks the server's [replicas] instead.
 //!
 //! The redis crate has a client for Sentinels. But it takes the word of one Sentinel, and asks only
 //! when it connects.
@@ -12,8 +12,8 @@
 mod board;
 mod discovery;
 mod follower;
-mod patience;
 mod question;
+mod replicas;
 mod tally;
 mod warnings;
 
@@ -56,7 +56,8 @@ impl Sentinels {
             tasks.collect()
         });
         let (mut session, choice) = discovery::choose(&self.board, progress).await?;
-        let (primary, following) = Follower::start(Arc::clone(&self.board), choice);
+        let (primary, following) =
+            Follower::start(Arc::clone(&self.board), choice, session.sender());
         session.follow(primary, following);
         Ok(session)
     }

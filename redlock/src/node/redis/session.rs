@@ -1,6 +1,7 @@
 //! One connection of the redis crate.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
@@ -13,11 +14,11 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
-use super::call::Floor;
+use super::call::{Floor, Notices};
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
 use super::socket::Reset;
-use super::{call, errors, floor, permissions, reply, script, wrong_server};
+use super::{call, cluster, errors, floor, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::primary::Primary;
@@ -32,14 +33,19 @@ const CALLS: usize = 128;
 /// than a millisecond.
 const KEYS: usize = 256;
 
+/// Sends one command over a connection.
+pub(super) type Sender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
+
 /// One connection to a server, or to a whole cluster.
 pub(super) struct RedisSession {
-    send: Box<dyn Fn(Cmd) -> Call<Value> + Send>,
+    send: Sender,
     /// For subscriptions. `None` if the server sends no notices.
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
     is_routed: bool,
+    /// Whether the connection is known to lead to several shards.
+    is_sharded: Arc<AtomicBool>,
     /// The address of the server. `None` for a whole cluster.
     address: Option<ConnectionAddr>,
     dialect: Dialect,
@@ -47,8 +53,8 @@ pub(super) struct RedisSession {
     missing_permission: Option<NodeError>,
     without_floor: Option<LongCounters>,
     primary: Option<Primary>,
-    /// The task that owns the socket, and the one that follows the Sentinels. Both end when the
-    /// session is dropped.
+    /// The task that owns the socket, and the one that follows the Sentinels or counts the shards.
+    /// They end when the session is dropped.
     #[cfg_attr(
         not(feature = "sentinel"),
         expect(dead_code, reason = "it is only dropped")
@@ -91,6 +97,7 @@ impl RedisSession {
         Ok(Self {
             send: sender_over(connection.clone(), info.addr()),
             is_routed: false,
+            is_sharded: Arc::default(),
             address: Some(info.addr().clone()),
             subscriber: (dialect == Dialect::Resp3).then_some(connection),
             dialect,
@@ -109,7 +116,7 @@ impl RedisSession {
     }
 
     /// Uses a connection whose `send` routes each command to the server of its key.
-    pub(super) fn routed(send: impl Fn(Cmd) -> Call<Value> + Send + 'static) -> Self {
+    pub(super) fn routed(send: impl Fn(Cmd) -> Call<Value> + Send + Sync + 'static) -> Self {
         // Set no limit on calls in flight, because the calls to one hung shard would use it up and
         // block the other shards. The limit on pending requests per node still bounds their number.
         let limits = CallLimits {
@@ -117,9 +124,20 @@ impl RedisSession {
             keys: KEYS,
         };
         let events = unbounded_channel().1;
+        let is_sharded = Arc::<AtomicBool>::default();
+        let (asking, found) = (send(cluster::slots_question()), Arc::clone(&is_sharded));
+        let mut tasks = JoinSet::new();
+        // Do not wait for the response, because the question may go to a server that hangs.
+        tasks.spawn(async move {
+            let has_several = asking
+                .await
+                .is_ok_and(|it| cluster::has_several_shards(&it));
+            found.store(has_several, Ordering::Relaxed);
+        });
         Self {
-            send: Box::new(send),
+            send: Arc::new(send),
             is_routed: true,
+            is_sharded,
             address: None,
             subscriber: None,
             dialect: Dialect::Resp2,
@@ -129,7 +147,7 @@ impl RedisSession {
             missing_permission: None,
             without_floor: Some(LongCounters::Slots),
             primary: None,
-            tasks: JoinSet::new(),
+            tasks,
             reset: Reset::default(),
         }
     }
@@ -144,6 +162,11 @@ impl RedisSession {
     ) {
         self.primary = Some(primary);
         self.tasks.spawn(following);
+    }
+
+    #[cfg(feature = "sentinel")]
+    pub(super) fn sender(&self) -> Sender {
+        Arc::clone(&self.send)
     }
 
     /// Sends one command, and returns its response.
@@ -176,12 +199,9 @@ pub(super) fn config() -> AsyncConnectionConfig {
 }
 
 /// Sends commands over clones of `connection`.
-fn sender_over(
-    connection: MultiplexedConnection,
-    address: &ConnectionAddr,
-) -> Box<dyn Fn(Cmd) -> Call<Value> + Send> {
+fn sender_over(connection: MultiplexedConnection, address: &ConnectionAddr) -> Sender {
     let address = Arc::new(address.clone());
-    Box::new(move |command| {
+    Arc::new(move |command| {
         let address = Arc::clone(&address);
         let mut connection = connection.clone();
         // Exempt this call from tokio's cooperative budget. If tokio suspended the call before it
@@ -212,7 +232,7 @@ impl Session for RedisSession {
         if self.is_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
             // healthy, so each shard gets the script with its first call instead.
-            self.missing_permission = permissions::check(&self.send).await;
+            self.missing_permission = permissions::check(&*self.send).await;
             return Ok(None);
         }
         let (loaded, info) = match self.dialect {
@@ -274,9 +294,16 @@ impl Session for RedisSession {
             Some(_) => Floor::Unseen,
             None => time.map_or(Floor::Obeyed, Floor::Raised),
         };
+        // No client of several shards subscribes, and the cluster would forward each notice to all
+        // of its servers.
+        let notices = if self.is_sharded.load(Ordering::Relaxed) {
+            Notices::Omitted
+        } else {
+            Notices::Published
+        };
         match requests.first().map(|pending| &pending.request) {
             Some(Request::Info { max_ttl }) => self.ask_info(*max_ttl),
-            _ => (self.send)(call::call(requests, floor)),
+            _ => (self.send)(call::call(requests, floor, notices)),
         }
     }
 
@@ -344,7 +371,7 @@ impl Session for RedisSession {
 type CallResult = Result<Value, CallError>;
 
 /// Whether the server lacks the command, or the user may not run it.
-fn is_never_allowed(response: &CallResult) -> bool {
+pub(super) fn is_never_allowed(response: &CallResult) -> bool {
     matches!(response, Err(CallError::Rejected(error)) if error.is_lasting())
 }
 
@@ -354,9 +381,9 @@ impl RedisSession {
     async fn greet(&mut self, load: Cmd, max_ttl: Option<Duration>) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
         let asking = self.ask_info(max_ttl);
-        let checking = permissions::check(&self.send);
+        let checking = permissions::check(&*self.send);
         let trying = OptionFuture::from(self.try_notices());
-        let checking_floor = floor::check(&self.send);
+        let checking_floor = floor::check(&*self.send);
         let (loaded, info, missing_permission, publishes, without_floor) =
             join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;

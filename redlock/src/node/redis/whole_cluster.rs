@@ -3,10 +3,12 @@
 //! The redis crate has a client for clusters. But it holds back all requests while it waits for a
 //! frozen host, and it does not reload the slots when a server has left the cluster.
 
+mod discovery;
 mod host;
+mod hosts;
+mod identity;
 mod slots;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,25 +17,24 @@ use futures_util::future::{join_all, select_ok};
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;
-use redis::{Cmd, ConnectionInfo, RedisError, RedisResult, Value};
+use redis::{Cmd, RedisError, RedisResult, Value};
 use tokio::time::{Instant, sleep, timeout};
 
+pub(super) use self::discovery::Cluster;
+use self::discovery::Entry;
 use self::host::Host;
+use self::hosts::Hosts;
 use self::slots::Slots;
 use super::cluster;
 use super::dial::Dialer;
 use super::hosts::{Address, Failure, combined};
 use super::session::RedisSession;
-use super::url::cluster::ClusterUrl;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, Progress, Step};
 
 /// How long a near primary may take to connect before the client goes on without it. Its calls then
 /// fail until it has connected.
 const SLOW_PRIMARY: Duration = Duration::from_millis(250);
-/// How long the other hosts may take to tell the slots, after one host has rejected the client for
-/// good.
-const OTHER_HOSTS: Duration = Duration::from_secs(1);
 /// The least time between two reloads of the slots.
 const RELOAD_PAUSE: Duration = Duration::from_millis(250);
 /// A reload asks the next host after this time without success, and gives up after
@@ -46,73 +47,45 @@ const ANNOUNCE: &str = "if the server works, the cluster may announce an address
 
 /// The connections to a cluster.
 struct Router {
-    url: Arc<ClusterUrl>,
     dialer: Arc<Dialer>,
-    /// The hosts of the URL.
-    seeds: Vec<Arc<Host>>,
-    /// The seed that has told the slots first. It gets the commands that have no shard.
+    hosts: Hosts,
+    /// The server that has told the slots first. It gets the commands that have no shard.
     home: Arc<Host>,
-    map: Mutex<Map>,
-    /// When the last reload ended. It is locked during a reload.
-    reloaded_at: tokio::sync::Mutex<Option<Instant>>,
+    slots: Mutex<Slots>,
+    /// It is locked during a reload.
+    last_reload: tokio::sync::Mutex<Option<Reload>>,
 }
 
-struct Map {
-    slots: Slots,
-    /// The servers of the cluster that the client has used.
-    hosts: HashMap<Address, Arc<Host>>,
+#[derive(Clone, Copy)]
+struct Reload {
+    ended_at: Instant,
+    /// Whether a server of the cluster has told the slots.
+    has_succeeded: bool,
 }
 
 /// The response of a shard. The outer error says that the command was not sent.
 type Attempt = Result<RedisResult<Value>, CallError>;
 
-/// Asks all hosts of `url` for the slots, and connects to the primaries.
+/// Asks `cluster` for its slots, and connects to the primaries.
 pub(super) async fn connect(
-    url: Arc<ClusterUrl>,
+    cluster: &Cluster,
     dialer: Arc<Dialer>,
     progress: &Progress,
 ) -> Result<RedisSession, NodeError> {
     progress.begin(Step::Discovery);
     let began = Instant::now();
-    let host = |info: &ConnectionInfo| Host::new(info.clone(), Arc::clone(&dialer));
-    let seeds: Vec<_> = url.seeds.iter().map(host).collect();
-    let (home, slots) = first_slots(&seeds).await?;
-    let hosts = seeds
-        .iter()
-        .map(|it| (it.address(), Arc::clone(it)))
-        .collect();
+    let (hosts, Entry { home, slots }) = cluster.find(&dialer, progress).await?;
     let router = Arc::new(Router {
-        url,
         dialer,
-        seeds,
+        hosts,
         home,
-        map: Mutex::new(Map { slots, hosts }),
-        reloaded_at: tokio::sync::Mutex::new(None),
+        slots: Mutex::new(slots),
+        last_reload: tokio::sync::Mutex::new(None),
     });
     router.connect_to_primaries(began, progress).await?;
     Ok(RedisSession::routed(move |command| {
         Box::pin(Arc::clone(&router).send(command))
     }))
-}
-
-/// Returns the first of `seeds` that knows the slots, with the slots.
-async fn first_slots(seeds: &[Arc<Host>]) -> Result<(Arc<Host>, Slots), NodeError> {
-    let ask = |number: usize| async move { (number, seeds[number].slots().await) };
-    let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
-    let silent = |seed: &Arc<Host>| Failure::silent("host", seed.info());
-    let mut failures: Vec<_> = seeds.iter().map(silent).collect();
-    let mut limit = Duration::MAX;
-    while let Ok(Some((number, outcome))) = timeout(limit, asking.next()).await {
-        let error = match outcome {
-            Ok(slots) => return Ok((Arc::clone(&seeds[number]), slots)),
-            Err(error) => error,
-        };
-        if error.is_lasting() {
-            limit = OTHER_HOSTS;
-        }
-        failures[number] = Failure::new("host", seeds[number].info(), error);
-    }
-    Err(combined(&failures))
 }
 
 impl Router {
@@ -164,23 +137,31 @@ impl Router {
     async fn send_to_shard(&self, slot: u16, command: &Cmd) -> Attempt {
         let first = self.owner(slot);
         let attempt = self.ask(&first, command).await;
-        match &attempt {
+        let reload = match &attempt {
             Ok(Err(error)) if error.code() == Some("MOVED") => {
-                self.reload(Some(&first)).await;
+                let reload = self.reload(Some(&first)).await;
+                let Some(target) = redirection(error, &first) else {
+                    let error = NodeError::unsent(Cause::NotReady, slots::NO_NAME);
+                    return Err(CallError::Rejected(error));
+                };
                 // The reload may have been skipped, or its host may be out of date.
-                if let Some(target) = redirection(error, &first) {
-                    self.map.lock().slots.assign(slot, target);
-                }
+                self.slots.lock().assign(slot, target);
+                reload
             }
             Ok(Err(error)) if error.code() == Some("CLUSTERDOWN") => self.reload(None).await,
             Err(CallError::Rejected(_)) => self.reload(None).await,
             _ => return attempt,
-        }
+        };
         let second = self.owner(slot);
-        if Arc::ptr_eq(&first, &second) {
-            return attempt;
+        match attempt {
+            _ if !Arc::ptr_eq(&first, &second) => self.ask(&second, command).await,
+            // The whole cluster may have been replaced. For a silent shard, the worker connects
+            // again from the URL.
+            Err(CallError::Rejected(error)) if !reload.has_succeeded => {
+                Err(CallError::Silent(error))
+            }
+            attempt => attempt,
         }
-        self.ask(&second, command).await
     }
 
     /// Returns the best response of any primary.
@@ -211,14 +192,12 @@ impl Router {
     }
 
     /// Reloads the slots, unless that has just been done. Asks the `informed` host first.
-    async fn reload(&self, informed: Option<&Arc<Host>>) {
-        let mut reloaded_at = self.reloaded_at.lock().await;
-        if reloaded_at.is_some_and(|at| at.elapsed() < RELOAD_PAUSE) {
-            return;
+    async fn reload(&self, informed: Option<&Arc<Host>>) -> Reload {
+        let mut last_reload = self.last_reload.lock().await;
+        if let Some(recent) = last_reload.filter(|it| it.ended_at.elapsed() < RELOAD_PAUSE) {
+            return recent;
         }
-        let members = self.map.lock().slots.members().to_vec();
-        let mut hosts: Vec<_> = members.iter().map(|it| self.host(it)).collect();
-        hosts.extend(self.seeds.iter().cloned());
+        let mut hosts = self.hosts.with_seeds(self.slots.lock().members());
         // Vary the order, so that one host that is out of date does not win each time.
         hosts.shuffle(&mut rand::rng());
         let in_turn = (0..)
@@ -231,34 +210,29 @@ impl Router {
                     host.slots().await
                 })
             });
-        if let Ok(Ok((slots, _))) = timeout(RELOAD_LIMIT, select_ok(in_turn)).await {
-            let mut map = self.map.lock();
-            map.hosts
-                .retain(|address, _| slots.members().contains(address));
-            map.slots = slots;
+        let outcome = timeout(RELOAD_LIMIT, select_ok(in_turn)).await;
+        let reload = Reload {
+            ended_at: Instant::now(),
+            has_succeeded: matches!(outcome, Ok(Ok(_))),
+        };
+        if let Ok(Ok((slots, _))) = outcome {
+            self.hosts.retain(slots.members());
+            *self.slots.lock() = slots;
         }
-        *reloaded_at = Some(Instant::now());
+        *last_reload.insert(reload)
     }
 
     /// Returns the primary of `slot`. If the slot has none, any server says so.
     fn owner(&self, slot: u16) -> Arc<Host> {
-        let owner = self.map.lock().slots.owner(slot).cloned();
-        owner.map_or_else(|| Arc::clone(&self.home), |address| self.host(&address))
+        match self.slots.lock().owner(slot) {
+            Some(address) => self.hosts.at(address),
+            None => Arc::clone(&self.home),
+        }
     }
 
     fn primaries(&self) -> Vec<Arc<Host>> {
-        let primaries = self.map.lock().slots.primaries();
-        primaries.iter().map(|it| self.host(it)).collect()
-    }
-
-    fn host(&self, address: &Address) -> Arc<Host> {
-        let mut map = self.map.lock();
-        if let Some(host) = map.hosts.get(address) {
-            return Arc::clone(host);
-        }
-        let host = Host::new(address.like(&self.url.seeds[0]), Arc::clone(&self.dialer));
-        map.hosts.insert(address.clone(), Arc::clone(&host));
-        host
+        let primaries = self.slots.lock().primaries();
+        primaries.iter().map(|it| self.hosts.at(it)).collect()
     }
 }
 

@@ -1,5 +1,7 @@
 //! A Redis Cluster whose shards hang, die and move.
 
+mod addresses;
+mod errors;
 mod maintenance;
 
 use futures_util::FutureExt as _;
@@ -12,7 +14,9 @@ use redlock::{Guard, RedisNode, Redlock};
 use testkit::{PATIENCE, RedisBuilder, RedisCluster, RedisServer, Restart, eventually};
 use tokio::sync::watch;
 
-use crate::support::{LONG_TTL, SECOND, command, lock_keys, millis, renewed, unguarded, warm_up};
+use crate::support::{
+    LONG_TTL, SECOND, command, commands_run, lock_keys, millis, renewed, unguarded, warm_up,
+};
 
 /// A name on each shard. Their slots are 3300, 7365 and 15495.
 const NAMES: [&str; 3] = ["b", "c", "a"];
@@ -221,6 +225,34 @@ async fn a_cross_slot_lock_request_does_not_fail_other_requests_in_its_batch() {
     );
     assert!(refused.unwrap_err().to_string().contains("hash tag"));
     drop((before.unwrap(), after.unwrap()));
+}
+
+#[tokio::test]
+async fn a_release_publishes_a_notice_only_if_the_cluster_has_one_shard() {
+    let (three, one) = tokio::join!(RedisCluster::start(), RedisCluster::of_one_shard());
+    for (cluster, notices) in [(three.unwrap(), 0), (one.unwrap(), 4)] {
+        let client = without_timeouts(&cluster);
+        let node = RedisNode::from_cluster_factory("cluster", move || {
+            let client = client.clone();
+            async move { client.get_async_connection().await }
+        });
+        let shard = &cluster.shards()[0];
+        for redlock in [manager(&cluster), unguarded().node(node).build().unwrap()] {
+            // A new connection may publish until it has counted the shards.
+            eventually(async || {
+                let before = commands_run(shard, "publish").await;
+                for request in [
+                    redlock.lock("b"),
+                    redlock.lock(["{b}:1", "{b}:2"]),
+                    redlock.lock_shared("b"),
+                ] {
+                    request.await.unwrap().release().await.unwrap();
+                }
+                commands_run(shard, "publish").await - before == notices
+            })
+            .await;
+        }
+    }
 }
 
 /// A cluster connection that holds back the acquire of the name `overtaken`, so that later commands

@@ -222,14 +222,15 @@ async fn the_fast_path_of_the_lock_script_gives_the_same_results_as_the_general_
         ("1600000000000000 1600000000000000", "1600000000000000"),
     ];
     // The plan for the loop, the terms for the general path, and the words of the request. The loop
-    // takes only the letter `r` for a release, and does not know `01` as one key.
-    let requests: [(&[&str], &str, &[&str]); 2] = [
+    // takes only the letters `r` and `q` for a release, and does not know `01` as one key.
+    let requests: [(&[&str], &str, &[&str]); 3] = [
         (
             &["t", "acquire 1 60000 1 3600000 0"],
             "acquire 01 60000 1 3600000 0",
             &["own", PROPOSAL],
         ),
         (&["r"], "release 1 0 0 0 1", &["own"]),
+        (&["q"], "release 1 0 0 0 0", &["own"]),
     ];
     for (usual, terms, words) in requests {
         for contents in locks.iter().flat_map(|lock| counters.map(|it| [*lock, it])) {

@@ -2,6 +2,7 @@
 
 mod majority;
 mod real_failovers;
+mod without_majority;
 
 use redlock::LockError;
 use testkit::{Mode, Port, Proxy, RedisServer, Sentinel};

@@ -3,32 +3,55 @@
 
 use super::Exchange;
 use crate::error::{Cause, NodeError};
-use crate::node::ConnectionState;
-use crate::node::connection::Session;
 use crate::node::connection::calls::OpenCall;
+use crate::node::connection::{CallError, Pending, Session};
 use crate::node::primary::Primary;
+use crate::node::{ConnectionState, Request};
+
+type Response<S> = Result<<S as Session>::RawResponse, CallError>;
 
 impl<S: Session + 'static> Exchange<'_, S> {
-    /// Returns `call` as soon as its response counts, which has just arrived. Fails if the
+    /// Returns `call` as soon as its `response` counts, which has just arrived. If the server is
+    /// cut off, a rejection replaces the response to a grant or a renewal. Fails if the
     /// Sentinels name another server.
-    pub(super) async fn confirmed(&mut self, call: OpenCall) -> Result<OpenCall, NodeError> {
+    pub(super) async fn confirmed(
+        &mut self,
+        mut call: OpenCall,
+        response: Response<S>,
+    ) -> Result<(OpenCall, Response<S>), NodeError> {
         let clock = self.state.clock;
         let Some(primary) = self.primary.as_mut().filter(|it| !it.is_confirmed(clock)) else {
-            return Ok(call);
+            return Ok((call, response));
         };
-        // Keep the call open meanwhile, so that its requests are not lost if the connection ends.
-        self.open.put_back(call);
-        // The server is not late, so it needs no spare connection, and rounds wait as they do for a
-        // new connection.
-        self.state.stall.end();
-        self.state.known.lock().connection = ConnectionState::Connecting;
-        primary.confirmation(clock.now()).await?;
-        // The server may have been replaced and promoted again while this client was paused. That
-        // has closed the connection, so check that the server still responds on it.
-        Box::pin(self.introduce()).await?;
-        let lost = || NodeError::new(Cause::Protocol, "an open call is lost");
-        self.open.take_oldest().ok_or_else(lost)
+        let rejection = primary.cut_off_error();
+        let mut counts = false;
+        if !primary.is_cut_off() {
+            // Keep the call open meanwhile, so that its requests are not lost if the connection
+            // ends.
+            self.open.put_back(call);
+            // The server is not late, so it needs no spare connection, and rounds wait as they do
+            // for a new connection.
+            self.state.stall.end();
+            self.state.known.lock().connection = ConnectionState::Connecting;
+            counts = primary.confirmation(clock.now()).await?;
+            // The server may have been replaced and promoted again while this client was paused.
+            // That has closed the connection, so check that the server still responds on it.
+            Box::pin(self.introduce()).await?;
+            let lost = || NodeError::new(Cause::Protocol, "an open call is lost");
+            call = self.open.take_oldest().ok_or_else(lost)?;
+        }
+        if !counts && response.is_ok() && call.requests.iter().any(needs_confirmation) {
+            return Ok((call, Err(CallError::Rejected(rejection))));
+        }
+        Ok((call, response))
     }
+}
+
+fn needs_confirmation(pending: &Pending) -> bool {
+    !matches!(
+        pending.request,
+        Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. }
+    )
 }
 
 /// Waits until the Sentinels name another server. Cancel-safe.

@@ -56,6 +56,7 @@ impl Scene {
         self.server.lock().primary = Some(Primary {
             addresses: vec![address.to_owned()],
             age: Some(age),
+            short_down_after: None,
             standing,
         });
         let former = std::mem::replace(&mut self.standing, sender);
@@ -130,6 +131,31 @@ async fn an_unconfirmed_grant_is_rejected_after_a_failover_and_a_failback() {
     scene.server.lock().primary.as_mut().unwrap().age = Some(SECOND);
     scene.confirm();
     assert!(is_quarantined(&response.await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_primary_that_is_cut_off_grants_and_renews_nothing_but_gets_releases() {
+    let scene = Scene::new().await;
+    let response = scene.unconfirmed_grant().await;
+    scene.standing.send_modify(|it| it.is_cut_off = true);
+    let error = response.await.unwrap_err();
+    assert!(error.sent() && !error.is_lasting(), "{error:?}");
+    assert!(!scene.votes() && !scene.renews().await);
+    let error = scene.ask(acquire(&claim("later", "value"))).await;
+    assert!(!error.unwrap_err().sent());
+    let release = Request::Release {
+        claim: claim("new", "value"),
+        notify: false,
+        keep: Duration::ZERO,
+        ttl: SECOND,
+    };
+    assert!(scene.ask(release).await.is_ok());
+    assert!(scene.server.lock().keys.keys().eq(["held"]));
+
+    scene.standing.send_modify(|it| it.is_cut_off = false);
+    scene.confirm();
+    assert!(scene.votes() && scene.renews().await);
+    assert_eq!(scene.server.lock().connections, 1);
 }
 
 #[tokio::test(start_paused = true)]

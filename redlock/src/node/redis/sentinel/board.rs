@@ -23,7 +23,7 @@ pub(super) struct Board {
     pub(super) dialer: Arc<Dialer>,
     /// One for each Sentinel, in the order of the URL.
     pub(super) reports: watch::Sender<Vec<Report>>,
-    /// Marked as changed at each attempt to connect to the primary.
+    /// Marked as changed at each attempt to connect to the primary, and while it seems cut off.
     pub(super) connecting: watch::Sender<()>,
     /// Marked as changed when a new connection needs fresh [`Details`].
     pub(super) details_wanted: watch::Sender<()>,
@@ -55,6 +55,8 @@ pub(super) struct Details {
     pub(super) received_at: Moment,
     /// How many Sentinels the Sentinel knows, itself included.
     pub(super) sentinels: usize,
+    /// The setting `down-after-milliseconds`.
+    pub(super) down_after: Option<Duration>,
 }
 
 impl Board {

@@ -11,13 +11,13 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::sleep;
 
 use super::board::{Board, Report};
-use super::patience::{Patience, TICK};
 use super::tally::Tally;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Progress;
 use crate::node::redis::hosts::{Address, Failure, combined};
 use crate::node::redis::introspect;
+use crate::node::redis::patience::{Patience, TICK};
 use crate::node::redis::session::RedisSession;
 
 /// How long the client waits after a majority for votes that could shorten the restart guard, and

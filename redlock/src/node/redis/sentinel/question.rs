@@ -106,8 +106,9 @@ impl Sentinel<'_> {
     /// Asks over a new connection, beside a question that is late. The network may have dropped the
     /// old connection.
     ///
-    /// Only an attempt to connect to the primary is worth that. Each further attempt replaces the
-    /// new connection, which may have begun during an outage that is over.
+    /// That is worthwhile only while locks are stopped: the client connects to the primary, or
+    /// finds it cut off. Each further attempt replaces the new connection, which may have begun
+    /// during an outage that is over.
     async fn vote_as_spare(
         &mut self,
         connecting: &mut watch::Receiver<()>,
@@ -230,6 +231,8 @@ fn details_of(address: &Address, response: Value) -> Option<Details> {
         age: Duration::from_millis(if is_about_address { age } else { 0 }),
         received_at: Clock::System.now(),
         sentinels: count("num-other-sentinels") as usize + 1,
+        down_after: number("down-after-milliseconds")
+            .map(|millis| Duration::from_millis(millis.unsigned_abs())),
     })
 }
 

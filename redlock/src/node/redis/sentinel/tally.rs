@@ -110,6 +110,7 @@ mod tests {
             age: Duration::from_secs(age),
             received_at: now,
             sentinels: 3,
+            down_after: None,
         };
         Some(Ok(Vote {
             address,

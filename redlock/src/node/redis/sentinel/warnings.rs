@@ -1,8 +1,11 @@
 //! Warns of each condition of the promise across a failover that is not met.
 
+use std::time::Duration;
+
 use super::board::{Board, Report};
+use super::replicas::FEWEST_SENTINELS;
 use crate::background;
-use crate::node::primary::NO_MAJORITY;
+use crate::node::primary::{LEAST_DOWN_AFTER, NO_MAJORITY, ONE_ADDRESS, cut_off};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
 
@@ -12,15 +15,31 @@ const TWO: &str = "the URL has two Sentinels, so one failed Sentinel leaves no m
 const SHORT_GUARD: &str =
     "the restart guard is off or shorter than its default, so a failover can give two holders";
 
+/// What lets the responses of the primary count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Support {
+    /// A majority of the Sentinels, or the client still waits for one.
+    Majority,
+    /// A replica that follows the primary.
+    Replica,
+    /// Nothing, but they count because the client cannot check the replicas.
+    Unchecked,
+    /// Nothing, so they do not count.
+    CutOff,
+}
+
+/// Returns the shortest `down-after-milliseconds` of a Sentinel, if it is too short for the promise
+/// while a machine is cut off.
+pub(super) fn short_down_after(reports: &[Report]) -> Option<Duration> {
+    let votes = reports.iter().flatten().flatten();
+    let shortest = votes.filter_map(|vote| vote.details?.down_after).min()?;
+    (shortest < LEAST_DOWN_AFTER && reports.len() >= FEWEST_SENTINELS).then_some(shortest)
+}
+
 /// Puts the present warnings on the board, and logs the new ones. The client uses the server with
 /// these `addresses`.
-pub(super) fn update(
-    board: &Board,
-    reports: &[Report],
-    addresses: &[Address],
-    goes_on_alone: bool,
-) {
-    let present = find(board, reports, addresses, goes_on_alone);
+pub(super) fn update(board: &Board, reports: &[Report], addresses: &[Address], support: Support) {
+    let present = find(board, reports, addresses, support);
     let mut stored = board.warnings.lock();
     let earlier = stored.as_deref().unwrap_or_default();
     if earlier == present {
@@ -32,7 +51,7 @@ pub(super) fn update(
         .cloned()
         .collect();
     let lacked_majority = earlier.iter().any(|it| it.starts_with(NO_MAJORITY));
-    let has_majority_again = lacked_majority && !goes_on_alone;
+    let has_majority_again = lacked_majority && support == Support::Majority;
     *stored = Some(present.into());
     drop(stored);
     let node = board.url.name.clone();
@@ -46,18 +65,13 @@ pub(super) fn update(
     });
 }
 
-fn find(
-    board: &Board,
-    reports: &[Report],
-    addresses: &[Address],
-    goes_on_alone: bool,
-) -> Vec<String> {
+fn find(board: &Board, reports: &[Report], addresses: &[Address], support: Support) -> Vec<String> {
     let mut warnings = Vec::new();
-    if let Some(address) = addresses.first().filter(|_| goes_on_alone) {
-        warnings.push(format!(
-            "{NO_MAJORITY} {address}; locks go on there, but a failover can give two holders"
-        ));
-    }
+    warnings.extend(
+        addresses
+            .first()
+            .and_then(|it| without_majority(it, support)),
+    );
     for (sentinel, report) in board.url.sentinels.iter().zip(reports) {
         let problem = match report {
             Some(Err(error)) => error.detail().to_owned(),
@@ -77,12 +91,7 @@ fn find(
     }
     let listed = reports.len();
     let known = details().flatten().map(|details| details.sentinels).max();
-    if let Some(known) = known.filter(|known| *known > listed) {
-        warnings.push(format!(
-            "the URL has only {listed} of the {known} Sentinels, so a failover can give two \
-             holders; list all of them, or let SENTINEL RESET forget those that are gone"
-        ));
-    }
+    warnings.extend(known.and_then(|known| unlisted(listed, known)));
     if listed == 2 {
         warnings.push(TWO.to_owned());
     }
@@ -90,4 +99,32 @@ fn find(
         warnings.push(SHORT_GUARD.to_owned());
     }
     warnings
+}
+
+fn without_majority(address: &Address, support: Support) -> Option<String> {
+    let condition = match support {
+        Support::Majority => return None,
+        Support::CutOff => return Some(cut_off(address)),
+        Support::Replica => " while a replica follows it",
+        Support::Unchecked => "",
+    };
+    Some(format!(
+        "{NO_MAJORITY} {address}; locks go on there{condition}, but a failover can give two holders"
+    ))
+}
+
+/// Returns a warning if the URL lists fewer Sentinels than they know of.
+fn unlisted(listed: usize, known: usize) -> Option<String> {
+    match listed {
+        _ if listed >= known => None,
+        1 => Some(format!(
+            "{ONE_ADDRESS} {known} Sentinels, so a failover can give two holders; list each \
+             Sentinel by its own name, because an address in front of several, such as a \
+             Kubernetes Service, counts as one"
+        )),
+        _ => Some(format!(
+            "the URL has only {listed} of the {known} Sentinels, so a failover can give two \
+             holders; list all of them, or let SENTINEL RESET forget those that are gone"
+        )),
+    }
 }

@@ -1,22 +1,23 @@
 //! The connection to one server of a cluster. It is opened at its first use, and again after it has
-//! ended.
+//! ended. It is usable only if the server belongs to the client's cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
-use redis::{ConnectionAddr, ConnectionInfo, RedisResult, Value};
+use redis::{ConnectionAddr, ConnectionInfo, Value};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
+use super::identity::Identity;
 use super::slots::Slots;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Progress;
 use crate::node::redis::dial::{Dialer, Link};
 use crate::node::redis::hosts::Address;
-use crate::node::redis::{errors, session};
+use crate::node::redis::{cluster, errors, session};
 
 /// The least time between two attempts to connect.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -25,9 +26,16 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 type State = Option<Result<MultiplexedConnection, NodeError>>;
 
 pub(super) struct Host {
+    server: Server,
+    attempt: Mutex<Option<Attempt>>,
+}
+
+/// How to reach a server, and which cluster it must belong to.
+#[derive(Clone)]
+struct Server {
     info: ConnectionInfo,
     dialer: Arc<Dialer>,
-    attempt: Mutex<Option<Attempt>>,
+    identity: Arc<Identity>,
 }
 
 /// One attempt to connect. It goes on when its callers give up.
@@ -39,26 +47,27 @@ struct Attempt {
 }
 
 impl Host {
-    pub(super) fn new(info: ConnectionInfo, dialer: Arc<Dialer>) -> Arc<Self> {
+    pub(super) fn new(
+        info: ConnectionInfo,
+        dialer: Arc<Dialer>,
+        identity: Arc<Identity>,
+    ) -> Arc<Self> {
         Arc::new(Self {
-            info,
-            dialer,
+            server: Server {
+                info,
+                dialer,
+                identity,
+            },
             attempt: Mutex::new(None),
         })
     }
 
     pub(super) fn info(&self) -> &ConnectionInfo {
-        &self.info
+        &self.server.info
     }
 
     pub(super) fn address(&self) -> Address {
-        let (host, port) = match self.info.addr() {
-            ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
-                (host.clone(), *port)
-            }
-            other => (other.to_string(), 0),
-        };
-        Address { host, port }
+        self.server.address()
     }
 
     /// Waits for the outcome of the present attempt to connect.
@@ -83,7 +92,7 @@ impl Host {
         let attempt = attempt.get_or_insert_with(|| {
             let (sender, state) = watch::channel(None);
             let mut task = JoinSet::new();
-            task.spawn(run(self.info.clone(), Arc::clone(&self.dialer), sender));
+            task.spawn(self.server.clone().run(sender));
             Attempt {
                 began: Instant::now(),
                 state,
@@ -93,55 +102,67 @@ impl Host {
         (attempt.began, attempt.state.clone())
     }
 
-    /// Asks the server for the slots of its cluster.
+    /// Asks the server for the slots of its cluster. Fails if that is another cluster.
     pub(super) async fn slots(&self) -> Result<Slots, NodeError> {
-        let mut connection = self.connection().await?;
-        let command = redis::cmd("CLUSTER").arg("SLOTS").clone();
-        let response = connection.send_packed_command(&command).await;
-        let response = response.and_then(Value::extract_error);
-        let response =
-            response.map_err(|error| errors::connecting_to_cluster(&error, &self.info))?;
-        let no_slots = || {
-            NodeError::new(
-                Cause::NotReady,
-                "it knows no slots; it may have left the cluster",
-            )
-        };
-        Slots::parse(&response, &self.address()).ok_or_else(no_slots)
+        self.server.slots(&mut self.connection().await?).await
     }
 }
 
-/// Connects, and keeps `state` up to date until the connection ends.
-async fn run(info: ConnectionInfo, dialer: Arc<Dialer>, state: watch::Sender<State>) {
-    let error = match open(&info, &dialer).await {
-        Ok(Link {
-            connection,
-            mut driver,
-            ..
-        }) => {
-            state.send_replace(Some(Ok(connection)));
-            // Without a driver of ours, only a failed call shows the end.
-            if driver.join_next().await.is_none() {
-                return;
+impl Server {
+    fn address(&self) -> Address {
+        let (host, port) = match self.info.addr() {
+            ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
+                (host.clone(), *port)
             }
-            NodeError::new(Cause::Refused, "the server closed the connection")
-        }
-        Err(error) => errors::connecting_to_cluster(&error, &info),
-    };
-    state.send_replace(Some(Err(error)));
-}
+            other => (other.to_string(), 0),
+        };
+        Address { host, port }
+    }
 
-/// Connects with RESP2, because a cluster sends no notices.
-async fn open(info: &ConnectionInfo, dialer: &Dialer) -> RedisResult<Link> {
-    let settings = info.redis_settings().clone().set_skip_set_lib_name();
-    let info = info.clone().set_redis_settings(settings);
-    let mut link = dialer
-        .connect(info, session::config(), &Progress::new())
-        .await?;
-    // A frozen host accepts connections, so wait for a response. A rejection of the command is one
-    // too.
-    link.connection
-        .send_packed_command(&redis::cmd("PING"))
-        .await?;
-    Ok(link)
+    /// Connects, and keeps `state` up to date until the connection ends.
+    async fn run(self, state: watch::Sender<State>) {
+        let error = match self.open().await {
+            Ok(Link {
+                connection,
+                mut driver,
+                ..
+            }) => {
+                state.send_replace(Some(Ok(connection)));
+                // Without a driver of ours, only a failed call shows the end.
+                if driver.join_next().await.is_none() {
+                    return;
+                }
+                NodeError::new(Cause::Refused, "the server closed the connection")
+            }
+            Err(error) => error,
+        };
+        state.send_replace(Some(Err(error)));
+    }
+
+    /// Connects with RESP2, because a cluster sends no notices.
+    async fn open(&self) -> Result<Link, NodeError> {
+        let settings = self.info.redis_settings().clone().set_skip_set_lib_name();
+        let info = self.info.clone().set_redis_settings(settings);
+        let progress = Progress::new();
+        let connected = self
+            .dialer
+            .connect(info, session::config(), &progress)
+            .await;
+        let mut link = connected.map_err(|it| errors::connecting_to_cluster(&it, &self.info))?;
+        // NOTE: no call may use the connection before this check. The address may have passed to
+        // another cluster, or the host may be frozen although it accepts connections.
+        self.slots(&mut link.connection).await?;
+        Ok(link)
+    }
+
+    async fn slots(&self, connection: &mut MultiplexedConnection) -> Result<Slots, NodeError> {
+        let response = connection
+            .send_packed_command(&cluster::slots_question())
+            .await;
+        let response = response.and_then(Value::extract_error);
+        let response = response.map_err(|it| errors::connecting_to_cluster(&it, &self.info))?;
+        let slots = Slots::parse(&response, &self.address())?;
+        self.identity.check(&slots)?;
+        Ok(slots)
+    }
 }

@@ -1,9 +1,16 @@
 //! Which server has which slot, by `CLUSTER SLOTS`.
 
+use std::collections::HashSet;
+
 use redis::{FromRedisValue as _, Value};
 
+use crate::error::{Cause, NodeError};
 use crate::node::redis::cluster::SLOTS;
 use crate::node::redis::hosts::Address;
+
+const NO_SLOTS: &str = "it knows no slots; it may have left the cluster";
+pub(super) const NO_NAME: &str = "a primary announces no host name; with \
+    cluster-preferred-endpoint-type hostname, each server needs a cluster-announce-hostname";
 
 /// The servers of a cluster, and their slots. At least one slot has a primary.
 pub(super) struct Slots {
@@ -11,15 +18,33 @@ pub(super) struct Slots {
     members: Vec<Address>,
     /// For each slot, the place of its primary in `members`.
     owners: Vec<Option<usize>>,
+    ids: Ids,
+}
+
+/// The node ids of a cluster's servers. Some proxies tell none.
+#[derive(Default)]
+pub(super) struct Ids {
+    pub(super) primaries: HashSet<String>,
+    pub(super) replicas: HashSet<String>,
 }
 
 impl Slots {
-    /// Reads the `response` of the server at `sender`. `None` if it names no primary, as after
-    /// `CLUSTER RESET`.
-    pub(super) fn parse(response: &Value, sender: &Address) -> Option<Self> {
+    /// Reads the `response` of the server at `sender`. Fails if it has the address of no primary,
+    /// as after `CLUSTER RESET`.
+    pub(super) fn parse(response: &Value, sender: &Address) -> Result<Self, NodeError> {
+        let detail = match Self::read(response, sender) {
+            Some(slots) if slots.owners.iter().any(Option::is_some) => return Ok(slots),
+            Some(slots) if !slots.ids.primaries.is_empty() => NO_NAME,
+            _ => NO_SLOTS,
+        };
+        Err(NodeError::unsent(Cause::NotReady, detail))
+    }
+
+    fn read(response: &Value, sender: &Address) -> Option<Self> {
         let mut slots = Self {
             members: Vec::new(),
             owners: vec![None; SLOTS.into()],
+            ids: Ids::default(),
         };
         for range in response.as_sequence()? {
             let [first, last, primary, replicas @ ..] = range.as_sequence()? else {
@@ -34,8 +59,14 @@ impl Slots {
             for replica in replicas.iter().filter_map(|it| server(it, sender)) {
                 slots.place(replica);
             }
+            slots.ids.primaries.extend(id(primary));
+            slots.ids.replicas.extend(replicas.iter().filter_map(id));
         }
-        slots.owners.iter().any(Option::is_some).then_some(slots)
+        Some(slots)
+    }
+
+    pub(super) fn ids(&self) -> &Ids {
+        &self.ids
     }
 
     pub(super) fn members(&self) -> &[Address] {
@@ -76,6 +107,11 @@ fn server(description: &Value, sender: &Address) -> Option<Address> {
     announced(&host.unwrap_or_default(), port, sender)
 }
 
+fn id(description: &Value) -> Option<String> {
+    let id = String::from_redis_value_ref(description.as_sequence()?.get(2)?).ok()?;
+    (!id.is_empty()).then_some(id)
+}
+
 /// Returns the address that `sender` means by `host` and `port`. Without a host it means its own,
 /// and `?` is an unknown one.
 pub(super) fn announced(host: &str, port: u16, sender: &Address) -> Option<Address> {
@@ -98,7 +134,7 @@ mod tests {
         };
         let (host, port) = ("sender".to_owned(), 1);
         let response = Value::Array(ranges.iter().map(range).collect());
-        Slots::parse(&response, &Address { host, port })
+        Slots::parse(&response, &Address { host, port }).ok()
     }
 
     fn host(name: &str) -> Value {

@@ -31,7 +31,7 @@ async fn keeps_its_lease_when_the_shard_leaves(cluster: &RedisCluster, redlock: 
     guard.release().await.unwrap();
 }
 
-fn with_long_leases() -> redlock::Builder {
+pub(super) fn with_long_leases() -> redlock::Builder {
     unguarded().ttl(600 * SECOND).max_ttl(600 * SECOND)
 }
 

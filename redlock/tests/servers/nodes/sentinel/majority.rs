@@ -11,12 +11,12 @@ use testkit::{
     Delivery, Direction, Mode, PATIENCE, Port, Proxy, RedisServer, Sentinel, eventually,
 };
 
-use crate::support::cli::{assert_status, stderr};
+use crate::support::cli::{assert_status, stderr, stdout};
 use crate::support::sentinels::{
     guarded, is_quarantined, point, three_sentinels_of, url_at, url_of,
 };
 use crate::support::users::against;
-use crate::support::{SECOND, command, logs, millis, renewed, scripts_run, unguarded};
+use crate::support::{SECOND, command, millis, renewed, scripts_run, unguarded};
 
 async fn two_servers() -> [RedisServer; 2] {
     RedisServer::fleet(2).await.unwrap().try_into().unwrap()
@@ -192,66 +192,6 @@ async fn a_dead_sentinel_does_not_cut_short_the_wait_for_slow_ones() {
 }
 
 #[tokio::test]
-async fn a_connected_client_goes_on_and_warns_while_all_sentinels_are_dead_or_hung() {
-    logs::keep();
-    for are_dead in [true, false] {
-        let primary = RedisServer::start().await.unwrap();
-        let sentinels = three_sentinels_of(&primary).await;
-        let url = url_of(&sentinels);
-        let redlock = unguarded().nodes([&url]).build().unwrap();
-        let guard = redlock.lock("held").await.unwrap();
-        for sentinel in &sentinels {
-            let failing = if are_dead {
-                sentinel.kill().await
-            } else {
-                sentinel.pause().await
-            };
-            failing.unwrap();
-        }
-        let has_logged = |words| {
-            logs::about(&url)
-                .iter()
-                .any(|(_, line)| line.contains(words))
-        };
-        eventually(async || {
-            redlock
-                .try_lock("job")
-                .await
-                .unwrap()
-                .release()
-                .await
-                .unwrap();
-            has_logged("no majority of the Sentinels")
-        })
-        .await;
-        assert!(warnings(&redlock).await.contains("no majority"));
-        renewed(&guard).await;
-
-        sentinels[0].restart().await.unwrap();
-        sentinels[1].restart().await.unwrap();
-        eventually(async || has_logged("names a primary again")).await;
-        guard.release().await.unwrap();
-    }
-}
-
-#[tokio::test]
-async fn run_executes_its_job_and_warns_without_a_sentinel_majority() {
-    let primary = RedisServer::start().await.unwrap();
-    let sentinels = three_sentinels_of(&primary).await;
-    let url = url_of(&sentinels);
-    let run = ["run", "job", "--", "true"];
-    assert_eq!(stderr(&against(&url, &run).await), "");
-    sentinels[0].kill().await.unwrap();
-    sentinels[1].pause().await.unwrap();
-    let output = against(&url, &run).await;
-    assert_status(&output, 0);
-    assert!(
-        stderr(&output).contains("no majority of the Sentinels"),
-        "{output:?}"
-    );
-}
-
-#[tokio::test]
 async fn preflight_warns_of_each_unsafe_sentinel_setup() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
@@ -268,6 +208,35 @@ async fn preflight_warns_of_each_unsafe_sentinel_setup() {
     point(&sentinels[0], other.addr()).await;
     let is_named = async || warnings(&unguarded).await.contains("names another primary");
     eventually(is_named).await;
+}
+
+#[tokio::test]
+async fn run_and_preflight_warn_that_one_address_for_several_sentinels_counts_as_one() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    eventually(async || sentinels[0].count("SENTINELS").await == 2).await;
+    for args in [&["run", "job", "--", "true"][..], &["preflight"]] {
+        let output = against(&sentinels[0].service_url(), args).await;
+        assert_status(&output, 0);
+        let said = stdout(&output) + &stderr(&output);
+        assert!(said.contains("Kubernetes Service, counts as one"), "{said}");
+        assert!(!said.contains("RESET"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn preflight_notes_sentinels_that_fail_over_within_four_seconds() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    for (setting, is_short) in [(4_000, false), (3_999, true)] {
+        let setting = format!("SENTINEL SET locks down-after-milliseconds {setting}");
+        for sentinel in &sentinels {
+            sentinel.command(&setting).await.unwrap();
+        }
+        let said = stdout(&against(&url_of(&sentinels), &["preflight"]).await);
+        let is_note = |line: &str| line.starts_with("note: ") && line.contains("down-after");
+        assert_eq!(said.lines().any(is_note), is_short, "{said}");
+    }
 }
 
 #[tokio::test]

@@ -1,4 +1,5 @@
-//! Measures for how long a running client has waited for a majority of the Sentinels.
+//! Measures for how long a running client has waited for a majority of the Sentinels, or for a
+//! server of its cluster.
 
 use std::time::Duration;
 
@@ -8,11 +9,11 @@ use crate::clock::Moment;
 pub(super) const TICK: Duration = Duration::from_millis(100);
 /// A longer time between two checks shows that the client was paused.
 pub(super) const LONGEST_GAP: Duration = Duration::from_millis(400);
-/// How long a client waits for a majority.
+/// How long a client waits.
 const LENGTH: Duration = Duration::from_secs(1);
 
-/// The wait for a majority. It begins anew after a pause of the client, because the Sentinels have
-/// had no chance then.
+/// The wait. It begins again after a pause of the client, because the servers have had no chance
+/// then.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Patience {
     since: Moment,

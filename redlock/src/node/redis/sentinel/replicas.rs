@@ -1,0 +1,135 @@
+//! Decides whether a replica follows the primary, while no majority of the Sentinels confirms it.
+//! This is rule 5 in safety.md.
+
+use std::time::Duration;
+
+use super::board::INTERVAL;
+use crate::clock::Moment;
+use crate::node::primary::CONFIRMATION;
+
+/// The rule applies to URLs with at least this many Sentinels. With fewer, one dead machine could
+/// take both the majority and the only replica with it.
+pub(super) const FEWEST_SENTINELS: usize = 3;
+
+/// For how long one report of a replica can keep the answers good.
+const REPORT_LIFE: Duration = Duration::from_secs(3);
+
+/// The questions of one connection about the replicas of its server.
+#[derive(Default)]
+pub(super) struct Replicas {
+    /// When the open question was sent. There is only one at a time.
+    asked_at: Option<Moment>,
+    /// The next question must wait until then.
+    next_at: Option<Moment>,
+    state: State,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    /// A good answer counts.
+    #[default]
+    Trusted,
+    /// Locks have stopped.
+    Missing,
+    /// The answers are good again. But they may rest on one old report, which a cut has held up or
+    /// a stalled server has read late.
+    Returning { since: Moment },
+}
+
+impl Replicas {
+    /// Returns whether a question is due, and notes that it is sent. Responses have counted until
+    /// `confirmed_until`.
+    pub(super) fn ask(&mut self, confirmed_until: Option<Moment>, now: Moment) -> bool {
+        if self.asked_at.is_some() || Some(now) < self.next_at {
+            return false;
+        }
+        // The server may have been paused together with this client.
+        let was_paused = confirmed_until.is_some_and(|until| now.since(until) >= REPORT_LIFE);
+        if was_paused && self.state == State::Trusted {
+            self.state = State::Missing;
+        }
+        self.asked_at = Some(now);
+        self.next_at = Some(now.after(INTERVAL));
+        true
+    }
+
+    /// Notes the answer to the open question. Returns until when it lets responses count.
+    pub(super) fn answer(&mut self, is_good: bool, now: Moment) -> Option<Moment> {
+        let is_good = is_good && !self.is_overdue(now);
+        let asked_at = self.asked_at.take()?;
+        self.state = match self.state {
+            _ if !is_good => State::Missing,
+            State::Missing => State::Returning { since: now },
+            State::Returning { since } if asked_at.since(since) >= REPORT_LIFE => State::Trusted,
+            unchanged => unchanged,
+        };
+        (self.state == State::Trusted).then(|| asked_at.after(CONFIRMATION))
+    }
+
+    /// Notes that a majority confirms the server, so earlier answers no longer matter.
+    pub(super) fn forget(&mut self) {
+        self.state = State::Trusted;
+    }
+
+    /// Whether locks must stop.
+    pub(super) fn are_missing(&self, now: Moment) -> bool {
+        self.state != State::Trusted || self.is_overdue(now)
+    }
+
+    fn is_overdue(&self, now: Moment) -> bool {
+        self.asked_at.is_some_and(|at| now > at.after(CONFIRMATION))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+
+    fn timeline() -> impl Fn(u64) -> Moment {
+        let start = Clock::System.now();
+        move |millis| start.after(Duration::from_millis(millis))
+    }
+
+    #[test]
+    fn a_following_replica_confirms_the_primary_for_a_second_from_the_question() {
+        let (at, mut replicas) = (timeline(), Replicas::default());
+        assert!(replicas.ask(None, at(0)));
+        assert_eq!(replicas.answer(true, at(300)), Some(at(1_000)));
+        assert!(!replicas.ask(None, at(499)));
+        assert!(replicas.ask(None, at(500)));
+        assert!(!replicas.ask(None, at(1_500)), "a question is open");
+        assert!(!replicas.are_missing(at(1_500)));
+        assert!(replicas.are_missing(at(1_501)));
+        assert_eq!(replicas.answer(true, at(1_501)), None);
+        replicas.forget();
+        assert!(!replicas.are_missing(at(1_501)));
+    }
+
+    /// Each letter stands for half a second: an answer is good (`+`) or bad (`-`), or the client is
+    /// paused (`.`). It then counts (`y`), or locks are stopped (`n`).
+    #[test]
+    fn after_a_stop_or_a_long_pause_answers_must_be_good_for_over_three_seconds() {
+        for (answers, expected) in [
+            ("+-+++++++++", "ynnnnnnnnyy"),
+            ("-++++++-++++++++", "nnnnnnnnnnnnnnny"),
+            ("+......++", "y......yy"),
+            ("+.......++++++++", "y.......nnnnnnny"),
+        ] {
+            let (at, mut replicas, mut confirmed_until) = (timeline(), Replicas::default(), None);
+            let turn = |(turn, answer): (u64, char)| {
+                if answer == '.' {
+                    return '.';
+                }
+                let (asked, answered) = (at(turn * 500), at(turn * 500 + 100));
+                assert!(replicas.ask(confirmed_until, asked));
+                let until = replicas.answer(answer == '+', answered);
+                assert_eq!(replicas.are_missing(answered), until.is_none());
+                confirmed_until = confirmed_until.max(until);
+                until.map_or('n', |_| 'y')
+            };
+            let outcomes: String = (0..).zip(answers.chars()).map(turn).collect();
+            assert_eq!(outcomes, expected, "{answers}");
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The servers that one connection to a cluster has used, by their addresses.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use redis::ConnectionInfo;
+
+use super::host::Host;
+use super::identity::Identity;
+use crate::node::redis::dial::Dialer;
+use crate::node::redis::hosts::Address;
+
+/// The hosts of a URL, and the servers that the cluster has announced.
+pub(super) struct Hosts {
+    /// The hosts of the URL. There is at least one.
+    seeds: Vec<Arc<Host>>,
+    by_address: Mutex<HashMap<Address, Arc<Host>>>,
+    dialer: Arc<Dialer>,
+    identity: Arc<Identity>,
+}
+
+impl Hosts {
+    /// Returns hosts that accept only servers of the cluster with this `identity`.
+    pub(super) fn new(
+        seeds: &[ConnectionInfo],
+        dialer: Arc<Dialer>,
+        identity: Arc<Identity>,
+    ) -> Self {
+        let host = |info: &ConnectionInfo| {
+            Host::new(info.clone(), Arc::clone(&dialer), Arc::clone(&identity))
+        };
+        let seeds: Vec<_> = seeds.iter().map(host).collect();
+        let by_address = seeds.iter().map(|it| (it.address(), Arc::clone(it)));
+        Self {
+            by_address: Mutex::new(by_address.collect()),
+            seeds,
+            dialer,
+            identity,
+        }
+    }
+
+    pub(super) fn seeds(&self) -> &[Arc<Host>] {
+        &self.seeds
+    }
+
+    pub(super) fn at(&self, address: &Address) -> Arc<Host> {
+        let mut by_address = self.by_address.lock();
+        if let Some(host) = by_address.get(address) {
+            return Arc::clone(host);
+        }
+        let info = address.like(self.seeds[0].info());
+        let host = Host::new(info, Arc::clone(&self.dialer), Arc::clone(&self.identity));
+        by_address.insert(address.clone(), Arc::clone(&host));
+        host
+    }
+
+    /// Returns the hosts at `addresses`, and those of the URL.
+    pub(super) fn with_seeds(&self, addresses: &[Address]) -> Vec<Arc<Host>> {
+        let hosts = addresses.iter().map(|address| self.at(address));
+        hosts.chain(self.seeds.iter().cloned()).collect()
+    }
+
+    /// Forgets all servers but the `members`, which closes their connections.
+    pub(super) fn retain(&self, members: &[Address]) {
+        let mut by_address = self.by_address.lock();
+        by_address.retain(|address, _| members.contains(address));
+    }
+}

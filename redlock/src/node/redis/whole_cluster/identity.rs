@@ -1,0 +1,102 @@
+//! Recognises the client's cluster by the ids of its servers. safety.md has the rules, under "A
+//! client stays with its cluster".
+
+use std::collections::HashSet;
+
+use parking_lot::Mutex;
+
+use super::slots::Slots;
+use crate::clock::{Clock, Moment};
+use crate::error::{Cause, NodeError};
+use crate::failpoint::planted;
+use crate::node::redis::hosts::Address;
+
+const FOREIGN: &str = "it lists none of the primaries that this client knows, so its address may \
+    have passed to another cluster";
+
+/// The servers of one cluster, by the last answer that has passed. The first answer always passes.
+#[derive(Default)]
+pub(super) struct Identity(Mutex<Known>);
+
+#[derive(Default)]
+struct Known {
+    ids: HashSet<String>,
+    members: Vec<Address>,
+    seen_at: Option<Moment>,
+}
+
+impl Identity {
+    /// Fails if `slots` are those of another cluster. Otherwise remembers their servers.
+    pub(super) fn check(&self, slots: &Slots) -> Result<(), NodeError> {
+        let mut known = self.0.lock();
+        let ids = slots.ids();
+        if !ids.primaries.is_empty() {
+            // Replicas prove nothing, because a server that was reset and has joined another
+            // cluster keeps its id.
+            let is_known = ids.primaries.iter().any(|id| known.ids.contains(id));
+            if !is_known && !known.ids.is_empty() && !planted("any-cluster-trusted") {
+                return Err(NodeError::unsent(Cause::NotReady, FOREIGN));
+            }
+            known.ids = ids.primaries.union(&ids.replicas).cloned().collect();
+        }
+        known.members = slots.members().to_vec();
+        known.seen_at = Some(Clock::System.now());
+        Ok(())
+    }
+
+    pub(super) fn members(&self) -> Vec<Address> {
+        self.0.lock().members.clone()
+    }
+
+    /// When an answer last passed.
+    pub(super) fn seen_at(&self) -> Option<Moment> {
+        self.0.lock().seen_at
+    }
+}
+
+/// Whether `error` comes from a server of another cluster.
+pub(super) fn is_foreign(error: &NodeError) -> bool {
+    error.detail() == FOREIGN
+}
+
+#[cfg(test)]
+mod tests {
+    use redis::Value;
+
+    use super::*;
+
+    /// Returns one shard, whose servers have the letters of `ids` as their ids. The first one is
+    /// the primary, and `-` is a server without an id.
+    fn shard(ids: &str) -> Slots {
+        let server = |id: char| {
+            let mut fields = vec![Value::BulkString("host".into()), Value::Int(7000)];
+            fields.extend((id != '-').then(|| Value::BulkString(id.to_string().into())));
+            Value::Array(fields)
+        };
+        let range = [0, 9].map(Value::Int).into_iter();
+        let range = Value::Array(range.chain(ids.chars().map(server)).collect());
+        let (host, port) = ("sender".to_owned(), 1);
+        Slots::parse(&Value::Array(vec![range]), &Address { host, port }).unwrap()
+    }
+
+    #[test]
+    fn a_slot_map_passes_only_with_a_known_primary_or_without_ids() {
+        let identity = Identity::default();
+        for (ids, passes, case) in [
+            ("ab", true, "the first answer"),
+            ("xy", false, "another cluster"),
+            (
+                "xa",
+                false,
+                "a known server is a replica in another cluster",
+            ),
+            ("--", true, "no ids"),
+            ("x", false, "the ids are still known"),
+            ("bc", true, "a failover"),
+            ("a", false, "a server that has left"),
+            ("c", true, "another failover"),
+        ] {
+            assert_eq!(identity.check(&shard(ids)).is_ok(), passes, "{case}");
+        }
+    }
+}

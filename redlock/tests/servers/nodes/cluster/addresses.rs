@@ -1,0 +1,165 @@
+//! Addresses that come to lead to another server: one of another cluster, or the new primary.
+
+use std::sync::{Arc, OnceLock};
+
+use redlock::Redlock;
+use testkit::{Delivery, Direction, Mode, Proxy, RedisCluster, RedisServer, eventually};
+
+use super::NAMES;
+use crate::support::topologies::until_replication_shows;
+use crate::support::{SECOND, command, logs, millis, unguarded};
+
+fn url_at(hosts: &[std::net::SocketAddr]) -> String {
+    let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
+    format!("redis+cluster://{}", hosts.join(","))
+}
+
+/// Returns a manager that has used every shard, and is idle now.
+async fn idle_client(url: &str) -> Redlock {
+    let builder = unguarded().nodes([url]).node_timeout(2 * SECOND);
+    let redlock = builder.wait(60 * SECOND).build().unwrap();
+    for name in NAMES {
+        redlock.lock(name).await.unwrap().release().await.unwrap();
+    }
+    redlock
+}
+
+/// Adds a replica to the first shard, and returns it when the shard lists it in `CLUSTER SLOTS`.
+async fn listed_replica(cluster: &mut RedisCluster) -> RedisServer {
+    let replica = cluster.add_replica(0).await.unwrap();
+    // A replica is listed only after it has received a write.
+    command(&cluster.shards()[0], &["SET", "{b}:data", ""]).await;
+    for shard in cluster.shards() {
+        let port = format!("Int({})", replica.port());
+        let slots = async || format!("{:?}", command(shard, &["CLUSTER", "SLOTS"]).await);
+        eventually(async || slots().await.contains(&port)).await;
+    }
+    replica
+}
+
+async fn fail_over(primary: &RedisServer, replica: &RedisServer) {
+    command(replica, &["CLUSTER", "FAILOVER"]).await;
+    until_replication_shows(primary, "role:slave").await;
+}
+
+async fn assert_unused(foreign: &RedisServer) {
+    assert_eq!(foreign.keys("*").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_client_stays_with_its_cluster_when_another_one_gets_a_primarys_address() {
+    let mut cluster = RedisCluster::start().await.unwrap();
+    let replica = listed_replica(&mut cluster).await;
+    let [old, other, _] = cluster.shards() else {
+        unreachable!()
+    };
+    let clients = [
+        idle_client(&url_at(&[other.addr()])).await,
+        idle_client(&url_at(&[old.addr()])).await,
+    ];
+    fail_over(old, &replica).await;
+    RedisCluster::reuse_address_of(old).await.unwrap();
+    for redlock in clients {
+        let guard = redlock.lock("b").await.unwrap();
+        assert_eq!(replica.keys("b").await, ["b"]);
+        guard.release().await.unwrap();
+    }
+    assert_unused(old).await;
+}
+
+/// With its own servers dead, a reload of the slots can succeed only at the replica's address.
+#[tokio::test]
+async fn a_client_takes_no_slots_from_another_cluster_at_a_replicas_address() {
+    let mut cluster = RedisCluster::of_one_shard().await.unwrap();
+    let replica = listed_replica(&mut cluster).await;
+    let redlock = idle_client(&cluster.url()).await;
+    RedisCluster::reuse_address_of(&replica).await.unwrap();
+    cluster.shards()[0].kill().await.unwrap();
+    redlock.lock("b").wait(3 * SECOND).await.unwrap_err();
+    assert_unused(&replica).await;
+}
+
+/// A hung shard makes the client connect again from its URL. The other cluster responds first then.
+#[tokio::test]
+async fn a_client_that_connects_again_ignores_another_cluster_at_a_host_of_its_url() {
+    let (cluster, foreign) = tokio::join!(RedisCluster::start(), RedisCluster::single_shard());
+    let (cluster, foreign) = (cluster.unwrap(), foreign.unwrap());
+    let reused = Proxy::start(cluster.shards()[1].addr()).await;
+    let slow = Proxy::start(cluster.shards()[2].addr()).await;
+    slow.set(Mode::Delay(millis(20)));
+    let clients = [
+        idle_client(&url_at(&[reused.addr(), slow.addr()])).await,
+        idle_client(&url_at(&[reused.addr()])).await,
+    ];
+    reused.lead_to(foreign.addr());
+    cluster.shards()[0].pause().await.unwrap();
+    let [first, second] = clients.each_ref().map(|it| it.lock("b").wait(3 * SECOND));
+    let outcomes = tokio::join!(first, second);
+    assert!(matches!(outcomes, (Err(_), Err(_))), "{outcomes:?}");
+    assert_unused(&foreign).await;
+}
+
+#[tokio::test]
+async fn a_cluster_that_is_replaced_behind_the_url_is_used_with_a_warning() {
+    logs::keep();
+    let new = RedisCluster::single_shard().await.unwrap();
+    for is_dead in [true, false] {
+        let old = RedisCluster::single_shard().await.unwrap();
+        let name = Proxy::start(old.addr()).await;
+        let url = url_at(&[name.addr()]);
+        let redlock = idle_client(&url).await;
+        name.lead_to(new.addr());
+        let failing = if is_dead {
+            old.kill().await
+        } else {
+            old.pause().await
+        };
+        failing.unwrap();
+        let guard = redlock.lock("job").await.unwrap();
+        assert_eq!(new.keys("job").await, ["job"]);
+        guard.release().await.unwrap();
+        let is_warning = |(_, line): &(_, String)| line.contains("leads to another cluster");
+        eventually(async || logs::about(&url).iter().any(is_warning)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_client_does_not_change_its_cluster_while_a_host_of_its_url_only_hangs() {
+    let (own, foreign) = tokio::join!(RedisCluster::single_shard(), RedisCluster::single_shard());
+    let (own, foreign) = (own.unwrap(), foreign.unwrap());
+    let reused = Proxy::start(own.addr()).await;
+    let redlock = idle_client(&url_at(&[reused.addr(), own.addr()])).await;
+    reused.lead_to(foreign.addr());
+    own.pause().await.unwrap();
+    redlock.lock("job").wait(3 * SECOND).await.unwrap_err();
+    own.resume().await.unwrap();
+    drop(redlock.lock("other").await.unwrap());
+    assert_unused(&foreign).await;
+}
+
+#[tokio::test]
+async fn a_lease_survives_a_failover_that_the_announced_address_follows() {
+    let mut cluster = RedisCluster::of_one_shard().await.unwrap();
+    let new = listed_replica(&mut cluster).await;
+    let old = &cluster.shards()[0];
+    // Both servers seem to announce the front address.
+    let front_port = Arc::new(OnceLock::new());
+    let (ports, announced) = ([old.port(), new.port()], Arc::clone(&front_port));
+    let front = Proxy::with_hook(old.addr(), move |direction, bytes| {
+        if let (Direction::Replies, Some(front)) = (direction, announced.get()) {
+            for port in ports {
+                let text = String::from_utf8_lossy(bytes);
+                let text = text.replace(&format!(":{port}\r\n"), &format!(":{front}\r\n"));
+                *bytes = text.into_bytes();
+            }
+        }
+        Delivery::Whole
+    });
+    let front = front.await;
+    front_port.set(front.addr().port()).unwrap();
+    let builder = super::maintenance::with_long_leases().nodes([url_at(&[front.addr()])]);
+    let guard = builder.build().unwrap().lock("job").await.unwrap();
+    fail_over(old, &new).await;
+    front.lead_to(new.addr());
+    eventually(async || guard.extend(600 * SECOND).await.is_ok()).await;
+}

@@ -1,7 +1,8 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 27] = [
+pub const BUGS: [&str; 29] = [
+    "any-cluster-trusted",
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
     "forwarding-fence-skipped",
@@ -21,6 +22,7 @@ pub const BUGS: [&str; 27] = [
     "redlocked-log-shortened",
     "redlocked-lost-commit-answered",
     "redlocked-stalls",
+    "replicas-not-checked",
     "resident-orders-dropped",
     "sentinels-asked-once",
     "service-leaks-connections",

@@ -47,6 +47,11 @@ impl Member {
         self.child.lock().await.1.clone()
     }
 
+    /// The number of the latest process. The first one has 0.
+    pub(crate) async fn life(&self) -> u32 {
+        self.child.lock().await.0
+    }
+
     /// Kills the process.
     pub(crate) async fn kill(&self) {
         if let Some(child) = self.child.lock().await.1.take() {
@@ -56,7 +61,7 @@ impl Member {
 
     /// Starts the next process.
     async fn revive(&self) -> anyhow::Result<()> {
-        let life = self.child.lock().await.0 + 1;
+        let life = self.life().await + 1;
         let child = (self.start)(life).await?;
         *self.child.lock().await = (life, Some(child));
         Ok(())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
-use testkit::RedisServer;
+use testkit::{RedisCluster, RedisServer};
 
 pub(crate) use self::members::Members;
 use self::members::{run, shows};
@@ -23,6 +23,8 @@ pub(crate) enum Maintenance {
     Join,
     /// The guest gives the slot to this primary, and is removed.
     Leave(Arc<RedisServer>),
+    /// The same, and a server of another cluster then gets the guest's address.
+    GiveUpAddress(Arc<RedisServer>),
     /// This server hangs (SIGSTOP), too briefly for a failover.
     Freeze(Arc<RedisServer>),
 }
@@ -57,6 +59,7 @@ impl Fault for ClusterFault {
             Maintenance::Move(_) => format!("slot {} moves", self.slot),
             Maintenance::Join => "a shard joins".to_owned(),
             Maintenance::Leave(_) => "a shard leaves".to_owned(),
+            Maintenance::GiveUpAddress(_) => "another cluster gets a shard's address".to_owned(),
             Maintenance::Freeze(server) => format!("host {} hung", server.port()),
         }
     }
@@ -66,9 +69,9 @@ impl Fault for ClusterFault {
         Box::pin(async move {
             match &self.maintenance {
                 Maintenance::Failover => self.fail_over().await,
-                Maintenance::Move(target) | Maintenance::Leave(target) => {
-                    members.begin_move(*slot, target).await
-                }
+                Maintenance::Move(target)
+                | Maintenance::Leave(target)
+                | Maintenance::GiveUpAddress(target) => members.begin_move(*slot, target).await,
                 Maintenance::Join => {
                     members.admit_guest().await?;
                     members.begin_move(*slot, &members.guest).await
@@ -88,6 +91,11 @@ impl Fault for ClusterFault {
                 Maintenance::Leave(target) => {
                     members.finish_move(*slot, target).await?;
                     members.remove_guest().await
+                }
+                Maintenance::GiveUpAddress(target) => {
+                    members.finish_move(*slot, target).await?;
+                    members.remove_guest().await?;
+                    Ok(RedisCluster::reuse_address_of(&members.guest).await?)
                 }
                 Maintenance::Freeze(server) => Ok(server.resume().await?),
             }

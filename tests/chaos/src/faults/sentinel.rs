@@ -1,4 +1,4 @@
-//! Faults of a primary behind Sentinels, and of one Sentinel.
+//! Faults of a primary behind Sentinels, of one Sentinel, and of a whole machine.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -145,6 +145,52 @@ impl Fault for SentinelFault {
                 SentinelTrouble::Hung => sentinel.resume().await?,
                 SentinelTrouble::Reset => {}
                 SentinelTrouble::Restarted => sentinel.restart().await?,
+            }
+            Ok(())
+        })
+    }
+}
+
+/// A machine is cut off from the others, with its server, its Sentinel and its clients.
+#[derive(Debug)]
+pub(crate) struct MachineFault {
+    pub(crate) group: Arc<SentinelGroup>,
+    pub(crate) machine: usize,
+    /// If the machine also dies: the death of its client. The server comes back without its data.
+    pub(crate) death: Option<MemberFault>,
+}
+
+impl Fault for MachineFault {
+    fn name(&self) -> String {
+        let what = self.death.as_ref().map_or("cut off", |_| "dead");
+        format!("machine {} {what}", self.machine + 1)
+    }
+
+    fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let Self { group, machine, .. } = self;
+        Box::pin(async move {
+            group.cut_off(*machine);
+            if let Some(death) = &self.death {
+                death.inject().await?;
+                group.sentinels[*machine].kill().await?;
+                if let Some(server) = group.servers.get(*machine) {
+                    server.kill().await?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let Self { group, machine, .. } = self;
+        Box::pin(async move {
+            group.reconnect(*machine);
+            if let Some(death) = &self.death {
+                if let Some(server) = group.servers.get(*machine) {
+                    server.restart(Restart::Empty).await?;
+                }
+                group.sentinels[*machine].restart().await?;
+                death.undo().await?;
             }
             Ok(())
         })

@@ -6,6 +6,7 @@
 
 mod clients;
 mod cluster;
+mod machines;
 mod sentinels;
 
 use std::ops::RangeInclusive;

@@ -41,6 +41,27 @@ async fn chaos_catches_a_newly_promoted_primary_that_votes_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_a_client_that_goes_on_while_its_machine_is_cut_off() {
+    caught(
+        "replicas-not-checked",
+        "lock-sentinel",
+        "no two valid guards",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_a_client_that_trusts_any_cluster_at_a_known_address() {
+    let invariant = "nothing odd was seen: a client has locked in another cluster";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("any-cluster-trusted", "lock-cluster", invariant),
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_handover_that_reuses_a_fencing_token() {
     caught("hand-over-repeats-token", "lock-hung", "tokens grow").await;
 }

@@ -10,7 +10,7 @@ use crate::faults::until;
 /// A cluster of three shards with a replica each, and a further server that joins and leaves.
 #[derive(Debug)]
 pub(crate) struct Members {
-    /// The URL with the first three primaries, and the guest.
+    /// The URL with the first three primaries.
     pub(crate) url: String,
     /// The servers that always belong to the cluster.
     pub(crate) servers: Vec<Arc<RedisServer>>,
@@ -28,7 +28,7 @@ impl Members {
             replicas.push(cluster.add_replica(shard).await?);
         }
         let guest = Arc::new(builder.in_cluster().start().await?);
-        let url = format!("{},{}", cluster.url(), guest.addr());
+        let url = cluster.url();
         let servers = cluster.into_shards().into_iter().chain(replicas);
         Ok(Self {
             url,
@@ -109,6 +109,15 @@ impl Members {
         }
         // A hard reset gives the guest a new id, with which it may join again at once.
         run(&self.guest, "CLUSTER RESET HARD").await.map(drop)
+    }
+
+    /// Ends the other cluster at the guest's address, so that the guest can join again. Returns the
+    /// keys that clients have left there.
+    pub(crate) async fn end_other_cluster(&self) -> anyhow::Result<Vec<String>> {
+        let keys = self.guest.keys("*").await;
+        run(&self.guest, "FLUSHALL").await?;
+        run(&self.guest, "CLUSTER RESET HARD").await?;
+        Ok(keys)
     }
 
     /// Begins to move `slot` to `target`, and moves at most one of its keys.

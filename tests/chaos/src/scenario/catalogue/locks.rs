@@ -202,15 +202,15 @@ pub(super) fn all() -> Vec<Scenario> {
         },
         Scenario {
             name: "lock-sentinel",
-            about: "the primary behind three Sentinels is replaced, dies, hangs or is cut off, while one Sentinel fails",
-            length: Duration::from_secs(30),
+            about: "a machine is cut off or dies with its server, Sentinel and clients, or the primary fails together with a Sentinel",
+            length: Duration::from_secs(40),
             holds: TOPOLOGY,
             stage: Stage::Topology(Topology::Sentinels),
             needs: anywhere,
         },
         Scenario {
             name: "lock-cluster",
-            about: "a cluster has planned failovers, moves slots, gains and loses a shard, and has a frozen host",
+            about: "a cluster has planned failovers, moves slots, gains and loses a shard whose address is reused, and has a frozen host",
             length: Duration::from_secs(15),
             holds: TOPOLOGY,
             stage: Stage::Topology(Topology::Cluster),

@@ -19,11 +19,6 @@ use crate::faults::until;
 use crate::record::Record;
 use crate::scenario::locks::{ENDING, TTL, finish, keys, one_life, ours};
 
-/// The number of clients that stay connected.
-const RESIDENTS: usize = 2;
-/// The number of new processes at a time.
-const NEWCOMERS: u64 = 2;
-
 /// Residents hold their locks for a while, so that a change of the primary meets valid leases.
 const HOLDING: Habits = Habits {
     short_ms: 300,
@@ -43,7 +38,16 @@ const HURRIED: Habits = Habits {
     ..HOLDING
 };
 
+/// The URLs of the clients in one place. Each place has a *resident*, which stays connected, and
+/// one new process at a time.
+#[derive(Clone)]
+pub(super) struct Place {
+    pub(super) resident: String,
+    pub(super) newcomers: String,
+}
+
 pub(super) struct Clients {
+    /// One for each place.
     residents: Vec<Arc<Member>>,
     newcomers: JoinSet<anyhow::Result<()>>,
     is_over: watch::Sender<bool>,
@@ -51,17 +55,17 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Starts the clients of the node at `url`. Returns when the residents have had their first
+    /// Starts the clients of all `places`. Returns when the residents have had their first
     /// lock.
     pub(super) async fn start(
         round: &Round<'_>,
-        url: &str,
+        places: &[Place],
         quarantine: bool,
     ) -> anyhow::Result<Self> {
         let Round {
             settings, record, ..
         } = *round;
-        let orders = |name: String, number: u64| Orders {
+        let orders = |name: String, number: u64, url: &str| Orders {
             name,
             nodes: vec![url.to_owned()],
             ledger: round.ledger.url(),
@@ -77,19 +81,19 @@ impl Clients {
             habits: HOLDING,
             bug: settings.bug.clone(),
         };
-        let resident = |number| {
-            let orders = orders(format!("client {number}"), number);
+        let resident = |(number, place): (u64, &Place)| {
+            let orders = orders(format!("client {number}"), number, &place.resident);
             ours(settings.program.clone(), orders, Arc::clone(record))
         };
-        let residents = try_join_all((1..).take(RESIDENTS).map(resident)).await?;
+        let residents = try_join_all((1..).zip(places).map(resident)).await?;
         let is_over = watch::Sender::new(false);
         let mut newcomers = JoinSet::new();
-        for number in 1..=NEWCOMERS {
+        for (number, place) in (1..).zip(places) {
             let orders = Orders {
                 pause_ms: 30,
                 warms_up: false,
                 habits: HURRIED,
-                ..orders(format!("newcomer-{number}"), 10 + number)
+                ..orders(format!("newcomer-{number}"), 10 + number, &place.newcomers)
             };
             let (program, record) = (settings.program.clone(), Arc::clone(record));
             newcomers.spawn(come_and_go(program, orders, record, is_over.subscribe()));
@@ -105,17 +109,31 @@ impl Clients {
 
     /// Returns the pause of a random resident.
     pub(super) fn pause(&self, rng: &mut StdRng) -> MemberFault {
-        MemberFault {
-            member: Arc::clone(&self.residents[rng.random_range(0..RESIDENTS)]),
-            how: How::Pause,
-        }
+        self.fault(rng.random_range(0..self.residents.len()), How::Pause)
     }
 
-    /// Waits until the first process of each resident has got this many different `locks`.
+    /// Returns a fault of the resident in this `place`.
+    pub(super) fn fault(&self, place: usize, how: How) -> MemberFault {
+        let member = Arc::clone(&self.residents[place]);
+        MemberFault { member, how }
+    }
+
+    /// Waits until each resident has got this many different `locks`.
     pub(super) async fn work_goes_on(&self, locks: usize) -> anyhow::Result<()> {
+        self.work_goes_on_in(0..self.residents.len(), locks).await
+    }
+
+    /// The same for the residents of some `places`.
+    pub(super) async fn work_goes_on_in(
+        &self,
+        places: impl IntoIterator<Item = usize>,
+        locks: usize,
+    ) -> anyhow::Result<()> {
         let since = now();
-        for resident in &self.residents {
-            let process = format!("{}.0", resident.name.replace(' ', "-"));
+        for place in places {
+            let resident = &self.residents[place];
+            let life = resident.life().await;
+            let process = format!("{}.{life}", resident.name.replace(' ', "-"));
             let works = || async { self.record.keys_won(&process, since).len() >= locks };
             until(&format!("work goes on in {}", resident.name), works).await?;
         }
@@ -146,7 +164,7 @@ async fn come_and_go(
             ..first.clone()
         };
         let child = one_life(&program, orders, Arc::clone(&record)).await?;
-        let longest = if rng.random_ratio(1, 10) { 4_000 } else { 600 };
+        let longest = if rng.random_ratio(1, 5) { 4_000 } else { 600 };
         sleep(Duration::from_millis(rng.random_range(200..longest))).await;
         child.process().say("drop").await?;
         child.finish(ENDING).await?;

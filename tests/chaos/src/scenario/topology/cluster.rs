@@ -1,4 +1,5 @@
-//! `lock-cluster`: three shards with a replica each, under planned maintenance.
+//! `lock-cluster`: three shards with a replica each, under planned maintenance. The address of a
+//! shard that has left passes to another cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use testkit::RedisServer;
 use tokio::time::Instant;
 
-use super::clients::Clients;
+use super::clients::{Clients, Place};
 use super::{Episode, KEYS, Round};
 use crate::faults::client::Unnoticed;
 use crate::faults::cluster::{ClusterFault, Maintenance, Members};
@@ -22,6 +23,7 @@ enum Kind {
     Move,
     Join,
     Leave,
+    GiveUpAddress,
     Freeze,
 }
 
@@ -29,15 +31,21 @@ enum Kind {
 /// concern the slot of one lock.
 pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
     let members = Arc::new(Members::start().await?);
-    let clients = Clients::start(&round, &members.url, false).await?;
+    // A new process trusts its URL, so only the residents may list the address that is reused.
+    let place = Place {
+        resident: format!("{},{}", members.url, members.guest.addr()),
+        newcomers: members.url.clone(),
+    };
+    let clients = Clients::start(&round, &[place.clone(), place], false).await?;
     let end = Instant::now() + round.length;
     while Instant::now() < end {
         let key = keys(KEYS).choose(&mut round.rng).cloned();
         let slot = members.slot_of(&key.context("no key")?).await?;
-        let mut series: [&[Kind]; 4] = [
+        let mut series: [&[Kind]; 5] = [
             &[Kind::Failover],
             &[Kind::Move],
             &[Kind::Join, Kind::Leave],
+            &[Kind::Join, Kind::GiveUpAddress],
             &[Kind::Freeze],
         ];
         series.shuffle(&mut round.rng);
@@ -45,6 +53,13 @@ pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
             let episode = episode(&mut round, &members, slot, kind, &clients).await?;
             plan::carry_out(episode.steps, round.record).await?;
             clients.work_goes_on(KEYS).await?;
+            if matches!(kind, Kind::GiveUpAddress) {
+                let keys = members.end_other_cluster().await?;
+                if !keys.is_empty() {
+                    let problem = format!("a client has locked in another cluster: {keys:?}");
+                    round.record.broke(problem);
+                }
+            }
         }
     }
     clients.finish().await
@@ -69,6 +84,10 @@ async fn episode(
         Kind::Move => (Maintenance::Move(any_of(&other_primaries)?), 0..=1_000),
         Kind::Join => (Maintenance::Join, 0..=300),
         Kind::Leave => (Maintenance::Leave(any_of(&other_primaries)?), 0..=300),
+        Kind::GiveUpAddress => (
+            Maintenance::GiveUpAddress(any_of(&other_primaries)?),
+            0..=300,
+        ),
         Kind::Freeze => (Maintenance::Freeze(any_of(&members.servers)?), 500..=3_500),
     };
     let fault = ClusterFault {
@@ -78,8 +97,8 @@ async fn episode(
     };
     let lasts = round.time(lasts);
     let mut episode = Episode::default();
-    if matches!(kind, Kind::Leave) {
-        // The paused client gets no `MOVED`, and so sends its next request to the removed server.
+    if matches!(kind, Kind::Leave | Kind::GiveUpAddress) {
+        // The paused client gets no `MOVED`, and so sends its next request to the same address.
         let pause = clients.pause(&mut round.rng);
         episode.add(Duration::ZERO, lasts, Unnoticed { pause, fault });
     } else {

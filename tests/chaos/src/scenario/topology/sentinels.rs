@@ -1,7 +1,9 @@
-//! `lock-sentinel`: a primary, two replicas and three Sentinels.
+//! `lock-sentinel`: three machines, each with a server, a Sentinel and clients. With an even seed,
+//! the third machine has no server.
 //!
-//! In each episode the primary fails or is replaced. Meanwhile one Sentinel fails, a client is
-//! paused, and the servers forget their scripts.
+//! There are two kinds of episodes. In one, a whole machine is cut off or dies. In the other, the
+//! primary fails or is replaced, while one Sentinel fails, a client is paused, and the servers
+//! forget their scripts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +11,11 @@ use std::time::Duration;
 use anyhow::Context;
 use rand::RngExt;
 use rand::seq::SliceRandom;
-use testkit::SentinelGroup;
+use testkit::{MACHINES, SentinelGroup};
 use tokio::time::Instant;
 
-use super::clients::Clients;
+use super::clients::{Clients, Place};
+use super::machines::{self, MachineTrouble};
 use super::{Episode, Round};
 use crate::faults::sentinel::{
     PausedAtSwitch, PrimaryFault, PrimaryTrouble, ReplicasLag, ScriptsFlushed, SentinelFault,
@@ -23,7 +26,7 @@ use crate::plan;
 use crate::scenario::locks::TTL;
 
 /// Lets the Sentinels act within seconds. They still demote an old primary only after eight
-/// seconds. Redis 6.2 rejects the second command, and is then only slower.
+/// seconds.
 const HASTE: [&str; 2] = [
     "SENTINEL SET locks down-after-milliseconds 1000 failover-timeout 3000",
     "SENTINEL DEBUG info-period 1000 tilt-period 1000",
@@ -33,7 +36,14 @@ const HASTE: [&str; 2] = [
 /// then.
 const HEAD: Duration = Duration::from_millis(300);
 
-/// The faults of one episode.
+/// The kind of an episode.
+#[derive(Clone, Copy)]
+enum Kind {
+    Machine(MachineTrouble),
+    Processes(Troubles),
+}
+
+/// The faults of single processes in one episode.
 #[derive(Clone, Copy)]
 struct Troubles {
     of_primary: PrimaryTrouble,
@@ -43,7 +53,8 @@ struct Troubles {
     replicas_lag: bool,
 }
 
-/// A round begins with the routine case, under the worst circumstances.
+/// A round begins with the routine case under the worst circumstances, and then cuts off the
+/// primary's machine.
 const FIRST: Troubles = Troubles {
     of_primary: PrimaryTrouble::Replaced { leader: 0 },
     of_sentinel: SentinelTrouble::Stale,
@@ -51,31 +62,46 @@ const FIRST: Troubles = Troubles {
 };
 
 pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
-    let group = Arc::new(SentinelGroup::start(2).await?);
-    let clients = Clients::start(&round, &group.url(), true).await?;
+    let is_pair = round.settings.seed.is_multiple_of(2);
+    let replicas = if is_pair { 1 } else { 2 };
+    let group = Arc::new(SentinelGroup::on_machines(replicas).await?);
+    let place = |machine| Place {
+        resident: group.url_on(machine),
+        newcomers: group.url_on(machine),
+    };
+    let places: Vec<_> = (0..MACHINES).map(place).collect();
+    let clients = Clients::start(&round, &places, true).await?;
     let end = Instant::now() + round.length;
     let mut primary = recovered(&group).await?;
     let mut changes = 0;
-    let mut deck = vec![FIRST];
+    let mut deck = vec![Kind::Machine(machines::FIRST), Kind::Processes(FIRST)];
     while Instant::now() < end {
         if deck.is_empty() {
-            deck = shuffled_troubles(&mut round);
+            deck.extend(shuffled_troubles(&mut round).map(Kind::Processes));
+            deck.extend(machines::troubles(&mut round).map(Kind::Machine));
+            deck.shuffle(&mut round.rng);
         }
-        let troubles = deck.pop().context("the deck is empty")?;
-        let episode = episode(&mut round, &group, primary, troubles, &clients);
-        plan::carry_out(episode.steps, round.record).await?;
+        match deck.pop().context("the deck is empty")? {
+            Kind::Machine(trouble) => {
+                machines::episode(&mut round, &group, primary, trouble, &clients).await?;
+            }
+            Kind::Processes(troubles) => {
+                let episode = episode(&mut round, &group, primary, troubles, &clients);
+                plan::carry_out(episode.steps, round.record).await?;
+            }
+        }
         let former = std::mem::replace(&mut primary, recovered(&group).await?);
         changes += usize::from(former != primary);
         clients.work_goes_on(1).await?;
     }
-    round
-        .record
-        .note(format!("{changes} changes of the primary"));
+    let servers = group.servers.len();
+    let note = format!("{servers} servers, {changes} changes of the primary");
+    round.record.note(note);
     clients.finish().await
 }
 
 /// Returns each trouble of the primary once, with a random trouble of a Sentinel.
-fn shuffled_troubles(round: &mut Round<'_>) -> Vec<Troubles> {
+fn shuffled_troubles(round: &mut Round<'_>) -> [Troubles; 4] {
     use PrimaryTrouble::{CutOff, Frozen, Killed, Replaced};
     use SentinelTrouble::{Hung, Reset, Restarted, Stale};
     let leader = round.rng.random_range(0..3);
@@ -83,17 +109,12 @@ fn shuffled_troubles(round: &mut Round<'_>) -> Vec<Troubles> {
     let mut of_sentinel = [Stale, Hung, Reset, Restarted];
     of_primary.shuffle(&mut round.rng);
     of_sentinel.shuffle(&mut round.rng);
-    let troubles = |(of_primary, of_sentinel)| Troubles {
-        of_primary,
-        of_sentinel,
-        replicas_lag: matches!(of_primary, Replaced { .. } | CutOff)
+    std::array::from_fn(|number| Troubles {
+        of_primary: of_primary[number],
+        of_sentinel: of_sentinel[number],
+        replicas_lag: matches!(of_primary[number], Replaced { .. } | CutOff)
             && round.rng.random_ratio(1, 4),
-    };
-    of_primary
-        .into_iter()
-        .zip(of_sentinel)
-        .map(troubles)
-        .collect()
+    })
 }
 
 fn episode(

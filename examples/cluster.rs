@@ -22,10 +22,12 @@ async fn main() -> anyhow::Result<()> {
 }
 
 pub(crate) async fn lesson(url: &str) -> anyhow::Result<()> {
-    // The restart of a shard goes unnoticed, so the restart guard could protect nothing.
     let redlock = Redlock::builder()
         .nodes([url])
+        // The restart of a shard goes unnoticed, so the restart guard could protect nothing.
         .restart_guard(RestartGuard::Off)
+        // By default, a cluster keeps the token counter of every name for a day.
+        .remember_tokens(Duration::from_secs(10 * 60))
         .build()?;
 
     let orders = (0..100).map(|order| redlock.lock(format!("order:{order}")).into_future());

@@ -6,8 +6,7 @@ pub(crate) mod etcd;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use redis::cluster::ClusterClient;
-use redlock::{Guard, NodeState, RedisNode, Redlock, RestartGuard};
+use redlock::{Guard, NodeState, Redlock, RestartGuard};
 use rslock::{LockGuard, LockManager};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -93,7 +92,7 @@ impl Kind {
     /// Connects the contender to the Redis Cluster that has the shards at `urls`.
     pub(crate) async fn connect_to_cluster(self, urls: Vec<String>) -> anyhow::Result<Contender> {
         let contender = match self {
-            Self::Redlock | Self::Release => Contender::Redlock(ours_on_cluster(urls)?),
+            Self::Redlock | Self::Release => Contender::Redlock(ours_on_cluster(&urls)?),
             Self::Rslock => Contender::Rslock(LockManager::new_cluster(urls)?),
             _ => bail!("{} cannot use a cluster", self.name()),
         };
@@ -216,17 +215,10 @@ pub(crate) async fn ours(urls: &[String], ttl: Duration) -> anyhow::Result<Redlo
     bail!("the nodes do not answer")
 }
 
-/// Returns a manager for a cluster. It uses a factory, so that releases without the URL of a
-/// cluster can take part.
-fn ours_on_cluster(urls: Vec<String>) -> anyhow::Result<Redlock> {
-    let client = ClusterClient::builder(urls)
-        .retries(0)
-        .response_timeout(Duration::from_secs(1))
-        .build()?;
-    let node = RedisNode::from_cluster_factory("cluster", move || {
-        let client = client.clone();
-        async move { client.get_async_connection().await }
-    });
-    let builder = Redlock::builder().node(node).ttl(TTL).max_ttl(TTL);
+/// Returns a manager for the cluster that has the shards at `urls`.
+fn ours_on_cluster(urls: &[String]) -> anyhow::Result<Redlock> {
+    let hosts = urls.join(",").replace("redis://", "");
+    let builder = Redlock::builder().nodes([format!("redis+cluster://{hosts}")]);
+    let builder = builder.ttl(TTL).max_ttl(TTL);
     Ok(builder.restart_guard(RestartGuard::Off).build()?)
 }

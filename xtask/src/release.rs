@@ -19,7 +19,7 @@ pub(crate) struct Beside {
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
-    /// A commit or a tag, of version 0.1.2 or later.
+    /// A commit or a tag, of version 0.1.3 or later.
     release: String,
     /// Arguments for the bench, such as the names of workloads.
     #[arg(last = true, value_name = "ARGUMENTS")]

@@ -164,7 +164,7 @@ impl RedisNode {
                 let cluster = Arc::new(whole_cluster::Cluster::new(url));
                 Ok(Self::new(name, true, dialer, move |dialer, progress| {
                     let cluster = Arc::clone(&cluster);
-                    async move { whole_cluster::connect(&cluster, dialer, &progress).await }.boxed()
+                    async move { whole_cluster::connect(cluster, dialer, &progress).await }.boxed()
                 }))
             }
             #[cfg(feature = "sentinel")]
@@ -264,9 +264,11 @@ impl RedisNode {
         Self::new(name.into(), true, Dialer::new(), move |_, progress| {
             let connecting = callers_own(&factory, &threads, &progress);
             let routed = |connection: C| {
-                RedisSession::routed(move |command| {
-                    Box::pin(cluster::send(connection.clone(), command))
-                })
+                let for_counting = connection.clone();
+                RedisSession::routed(
+                    move |command| Box::pin(cluster::send(connection.clone(), command)),
+                    |is_sharded| cluster::count_shards(for_counting, is_sharded),
+                )
             };
             connecting.map_ok(routed).boxed()
         })

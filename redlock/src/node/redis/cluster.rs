@@ -1,6 +1,9 @@
 //! Sends commands to a whole cluster, so that the trouble of one shard stays within the calls to
 //! that shard.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use redis::aio::ConnectionLike;
 use redis::{Arg, Cmd, RedisError, RedisResult, Value};
 
@@ -56,12 +59,15 @@ pub(super) fn slots_question() -> Cmd {
     redis::cmd("CLUSTER").arg("SLOTS").clone()
 }
 
-/// Whether the response to [`slots_question`] names more than one primary.
-pub(super) fn has_several_shards(response: &Value) -> bool {
-    let ranges = response.as_sequence().unwrap_or_default();
+/// Finds out whether a caller's client leads to several shards. No request waits for that, because
+/// the client may ask a server that hangs.
+pub(super) async fn count_shards(mut cluster: impl ConnectionLike, is_sharded: Arc<AtomicBool>) {
+    let Ok(Value::Array(ranges)) = ask(&mut cluster, &slots_question()).await else {
+        return;
+    };
     let mut primaries = ranges.iter().filter_map(|it| it.as_sequence()?.get(2));
     let first = primaries.next();
-    primaries.any(|primary| Some(primary) != first)
+    is_sharded.store(primaries.any(|it| Some(it) != first), Ordering::Relaxed);
 }
 
 /// Returns the slot of a call of a script. Its first key follows the script and the number of keys.

@@ -18,7 +18,7 @@ use super::call::{Floor, Notices};
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
 use super::socket::Reset;
-use super::{call, cluster, errors, floor, permissions, reply, script, wrong_server};
+use super::{call, errors, floor, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::primary::Primary;
@@ -53,7 +53,7 @@ pub(super) struct RedisSession {
     missing_permission: Option<NodeError>,
     without_floor: Option<LongCounters>,
     primary: Option<Primary>,
-    /// The task that owns the socket, and the one that follows the Sentinels or counts the shards.
+    /// The task that owns the socket, and the one that follows the Sentinels or the shards.
     /// They end when the session is dropped.
     #[cfg_attr(
         not(feature = "sentinel"),
@@ -115,8 +115,13 @@ impl RedisSession {
         })
     }
 
-    /// Uses a connection whose `send` routes each command to the server of its key.
-    pub(super) fn routed(send: impl Fn(Cmd) -> Call<Value> + Send + Sync + 'static) -> Self {
+    /// Uses a connection whose `send` routes each command to the server of its key. The task
+    /// `upkeep` runs as long as the session, and notes in its argument whether there are
+    /// several shards.
+    pub(super) fn routed<U: Future<Output = ()> + Send + 'static>(
+        send: impl Fn(Cmd) -> Call<Value> + Send + Sync + 'static,
+        upkeep: impl FnOnce(Arc<AtomicBool>) -> U,
+    ) -> Self {
         // Set no limit on calls in flight, because the calls to one hung shard would use it up and
         // block the other shards. The limit on pending requests per node still bounds their number.
         let limits = CallLimits {
@@ -125,15 +130,8 @@ impl RedisSession {
         };
         let events = unbounded_channel().1;
         let is_sharded = Arc::<AtomicBool>::default();
-        let (asking, found) = (send(cluster::slots_question()), Arc::clone(&is_sharded));
         let mut tasks = JoinSet::new();
-        // Do not wait for the response, because the question may go to a server that hangs.
-        tasks.spawn(async move {
-            let has_several = asking
-                .await
-                .is_ok_and(|it| cluster::has_several_shards(&it));
-            found.store(has_several, Ordering::Relaxed);
-        });
+        tasks.spawn(upkeep(Arc::clone(&is_sharded)));
         Self {
             send: Arc::new(send),
             is_routed: true,

@@ -10,6 +10,7 @@ mod identity;
 mod slots;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -41,6 +42,9 @@ const RELOAD_PAUSE: Duration = Duration::from_millis(250);
 /// [`RELOAD_LIMIT`].
 const NEXT_HOST: Duration = Duration::from_millis(20);
 const RELOAD_LIMIT: Duration = Duration::from_secs(1);
+/// How often the known ids are refreshed without an error. The client must know a new replica
+/// before it takes over, and must forget a server that has left.
+const REFRESH: Duration = Duration::from_secs(10);
 
 const ANNOUNCE: &str = "if the server works, the cluster may announce an address that clients cannot \
     reach (cluster-announce-ip, cluster-announce-port)";
@@ -68,7 +72,7 @@ type Attempt = Result<RedisResult<Value>, CallError>;
 
 /// Asks `cluster` for its slots, and connects to the primaries.
 pub(super) async fn connect(
-    cluster: &Cluster,
+    cluster: Arc<Cluster>,
     dialer: Arc<Dialer>,
     progress: &Progress,
 ) -> Result<RedisSession, NodeError> {
@@ -83,12 +87,27 @@ pub(super) async fn connect(
         last_reload: tokio::sync::Mutex::new(None),
     });
     router.connect_to_primaries(began, progress).await?;
-    Ok(RedisSession::routed(move |command| {
-        Box::pin(Arc::clone(&router).send(command))
-    }))
+    let for_upkeep = Arc::clone(&router);
+    Ok(RedisSession::routed(
+        move |command| Box::pin(Arc::clone(&router).send(command)),
+        |is_sharded| for_upkeep.keep_up(cluster, is_sharded),
+    ))
 }
 
 impl Router {
+    /// Keeps the known ids fresh, even while no call fails.
+    async fn keep_up(self: Arc<Self>, cluster: Arc<Cluster>, is_sharded: Arc<AtomicBool>) {
+        loop {
+            is_sharded.store(self.primaries().len() > 1, Ordering::Relaxed);
+            sleep(REFRESH).await;
+            // Only a connection that is in use lives this long. A spare one that has found another
+            // cluster may have been discarded, because the known cluster was back in time.
+            cluster.stay_with(self.hosts.identity());
+            // Keep the slots, which work. The server that responds may be out of date.
+            self.fetch_slots(Some(&self.home)).await;
+        }
+    }
+
     /// Succeeds if one primary is connected. Then waits for the others as long again as it has
     /// taken since `began`, and [`SLOW_PRIMARY`] more.
     async fn connect_to_primaries(
@@ -191,12 +210,26 @@ impl Router {
         }
     }
 
-    /// Reloads the slots, unless that has just been done. Asks the `informed` host first.
+    /// Replaces the slots after an error, unless that has just been done.
     async fn reload(&self, informed: Option<&Arc<Host>>) -> Reload {
         let mut last_reload = self.last_reload.lock().await;
         if let Some(recent) = last_reload.filter(|it| it.ended_at.elapsed() < RELOAD_PAUSE) {
             return recent;
         }
+        let fetched = self.fetch_slots(informed).await;
+        let has_succeeded = fetched.is_some();
+        if let Some(slots) = fetched {
+            self.hosts.retain(slots.members());
+            *self.slots.lock() = slots;
+        }
+        *last_reload.insert(Reload {
+            ended_at: Instant::now(),
+            has_succeeded,
+        })
+    }
+
+    /// Returns the slots as any server of the cluster tells them. Asks the `informed` host first.
+    async fn fetch_slots(&self, informed: Option<&Arc<Host>>) -> Option<Slots> {
         let mut hosts = self.hosts.with_seeds(self.slots.lock().members());
         // Vary the order, so that one host that is out of date does not win each time.
         hosts.shuffle(&mut rand::rng());
@@ -210,16 +243,8 @@ impl Router {
                     host.slots().await
                 })
             });
-        let outcome = timeout(RELOAD_LIMIT, select_ok(in_turn)).await;
-        let reload = Reload {
-            ended_at: Instant::now(),
-            has_succeeded: matches!(outcome, Ok(Ok(_))),
-        };
-        if let Ok(Ok((slots, _))) = outcome {
-            self.hosts.retain(slots.members());
-            *self.slots.lock() = slots;
-        }
-        *last_reload.insert(reload)
+        let (slots, _) = timeout(RELOAD_LIMIT, select_ok(in_turn)).await.ok()?.ok()?;
+        Some(slots)
     }
 
     /// Returns the primary of `slot`. If the slot has none, any server says so.

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use crate::clock::Moment;
 use crate::error::NodeError;
+use crate::node::primary::Standing;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url::sentinel::SentinelUrl;
@@ -28,6 +29,8 @@ pub(super) struct Board {
     /// Marked as changed when a new connection needs fresh [`Details`].
     pub(super) details_wanted: watch::Sender<()>,
     pub(super) warnings: Mutex<Option<Arc<[String]>>>,
+    /// The latest standing of any connection.
+    pub(super) standing: Mutex<Standing>,
 }
 
 /// The outcome of the latest question to a Sentinel. `None` while the first one is open.
@@ -66,6 +69,7 @@ impl Board {
             connecting: watch::Sender::new(()),
             details_wanted: watch::Sender::new(()),
             warnings: Mutex::new(None),
+            standing: Mutex::default(),
             url,
             dialer,
         }

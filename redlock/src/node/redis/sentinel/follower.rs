@@ -45,6 +45,7 @@ impl Follower {
         send: Sender,
     ) -> (Primary, impl Future<Output = ()>) {
         let mut reports = board.reports.subscribe();
+        let replicas = Replicas::new(&board.standing.lock(), Clock::System.now());
         let mut follower = Self {
             checks_replicas: board.url.sentinels.len() >= FEWEST_SENTINELS,
             board,
@@ -52,7 +53,7 @@ impl Follower {
             standing: Standing::default(),
             awaits_agreement: false,
             send,
-            replicas: Replicas::default(),
+            replicas,
             question: None,
         };
         let has_majority = follower.update(&reports.borrow_and_update(), Clock::System.now());
@@ -121,6 +122,7 @@ impl Follower {
             Support::Majority
         };
         self.standing.is_cut_off = support == Support::CutOff;
+        self.board.standing.lock().clone_from(&self.standing);
         warnings::update(&self.board, reports, &self.choice.addresses, support);
         confirmed_at.is_some()
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::board::INTERVAL;
 use crate::clock::Moment;
-use crate::node::primary::CONFIRMATION;
+use crate::node::primary::{CONFIRMATION, Standing};
 
 /// The rule applies to URLs with at least this many Sentinels. With fewer, one dead machine could
 /// take both the majority and the only replica with it.
@@ -15,7 +15,6 @@ pub(super) const FEWEST_SENTINELS: usize = 3;
 const REPORT_LIFE: Duration = Duration::from_secs(3);
 
 /// The questions of one connection about the replicas of its server.
-#[derive(Default)]
 pub(super) struct Replicas {
     /// When the open question was sent. There is only one at a time.
     asked_at: Option<Moment>,
@@ -24,10 +23,9 @@ pub(super) struct Replicas {
     state: State,
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     /// A good answer counts.
-    #[default]
     Trusted,
     /// Locks have stopped.
     Missing,
@@ -37,6 +35,21 @@ enum State {
 }
 
 impl Replicas {
+    /// Begins the questions of a new connection. A stop in the `earlier` standing of the node goes
+    /// on.
+    pub(super) fn new(earlier: &Standing, now: Moment) -> Self {
+        let has_stopped = earlier.is_cut_off || has_lapsed(earlier.confirmed_until, now);
+        Self {
+            asked_at: None,
+            next_at: None,
+            state: if has_stopped {
+                State::Missing
+            } else {
+                State::Trusted
+            },
+        }
+    }
+
     /// Returns whether a question is due, and notes that it is sent. Responses have counted until
     /// `confirmed_until`.
     pub(super) fn ask(&mut self, confirmed_until: Option<Moment>, now: Moment) -> bool {
@@ -44,8 +57,13 @@ impl Replicas {
             return false;
         }
         // The server may have been paused together with this client.
-        let was_paused = confirmed_until.is_some_and(|until| now.since(until) >= REPORT_LIFE);
-        if was_paused && self.state == State::Trusted {
+        let was_paused = match self.state {
+            State::Trusted => has_lapsed(confirmed_until, now),
+            State::Missing | State::Returning { .. } => self
+                .next_at
+                .is_some_and(|due| now.since(due) > CONFIRMATION),
+        };
+        if was_paused {
             self.state = State::Missing;
         }
         self.asked_at = Some(now);
@@ -81,6 +99,11 @@ impl Replicas {
     }
 }
 
+/// Whether responses have not counted for so long that the Sentinels may have switched.
+fn has_lapsed(confirmed_until: Option<Moment>, now: Moment) -> bool {
+    confirmed_until.is_some_and(|until| now.since(until) >= REPORT_LIFE)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,7 +116,8 @@ mod tests {
 
     #[test]
     fn a_following_replica_confirms_the_primary_for_a_second_from_the_question() {
-        let (at, mut replicas) = (timeline(), Replicas::default());
+        let at = timeline();
+        let mut replicas = Replicas::new(&Standing::default(), at(0));
         assert!(replicas.ask(None, at(0)));
         assert_eq!(replicas.answer(true, at(300)), Some(at(1_000)));
         assert!(!replicas.ask(None, at(499)));
@@ -106,6 +130,21 @@ mod tests {
         assert!(!replicas.are_missing(at(1_501)));
     }
 
+    #[test]
+    fn a_new_connection_does_not_end_a_stop() {
+        let at = timeline();
+        for (is_cut_off, now, stops) in
+            [(false, 2_999, false), (false, 3_000, true), (true, 0, true)]
+        {
+            let earlier = Standing {
+                confirmed_until: Some(at(0)),
+                is_cut_off,
+                ..Standing::default()
+            };
+            assert_eq!(Replicas::new(&earlier, at(now)).are_missing(at(now)), stops);
+        }
+    }
+
     /// Each letter stands for half a second: an answer is good (`+`) or bad (`-`), or the client is
     /// paused (`.`). It then counts (`y`), or locks are stopped (`n`).
     #[test]
@@ -113,10 +152,13 @@ mod tests {
         for (answers, expected) in [
             ("+-+++++++++", "ynnnnnnnnyy"),
             ("-++++++-++++++++", "nnnnnnnnnnnnnnny"),
+            ("-++.......++++++++", "nnn.......nnnnnnny"),
             ("+......++", "y......yy"),
             ("+.......++++++++", "y.......nnnnnnny"),
         ] {
-            let (at, mut replicas, mut confirmed_until) = (timeline(), Replicas::default(), None);
+            let at = timeline();
+            let mut replicas = Replicas::new(&Standing::default(), at(0));
+            let mut confirmed_until = None;
             let turn = |(turn, answer): (u64, char)| {
                 if answer == '.' {
                     return '.';

@@ -52,6 +52,11 @@ impl Cluster {
         }
     }
 
+    /// Makes later connections look for the cluster with this `identity`.
+    pub(super) fn stay_with(&self, identity: Arc<Identity>) {
+        *self.identity.lock() = identity;
+    }
+
     /// Asks for the slots over new connections. Stays with the known cluster, unless none of its
     /// servers responds and the URL leads to another one.
     pub(super) async fn find(
@@ -76,10 +81,8 @@ impl Cluster {
             return Ok((hosts, entry));
         }
         // The former connections keep the former identity, so they never mix the two clusters.
-        let identity = Arc::default();
-        let hosts = hosts_of(Arc::clone(&identity));
+        let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
-        *self.identity.lock() = identity;
         let node = self.url.name.clone();
         background::log(move || tracing::warn!(%node, "{REPLACED}"));
         Ok((hosts, entry))

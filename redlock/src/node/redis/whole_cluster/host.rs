@@ -102,9 +102,15 @@ impl Host {
         (attempt.began, attempt.state.clone())
     }
 
-    /// Asks the server for the slots of its cluster. Fails if that is another cluster.
+    /// Asks the server for the slots of its cluster. If that is another cluster or none, fails and
+    /// closes the connection.
     pub(super) async fn slots(&self) -> Result<Slots, NodeError> {
-        self.server.slots(&mut self.connection().await?).await
+        let response = self.server.ask(&mut self.connection().await?).await?;
+        let slots = self.server.check(&response);
+        if slots.is_err() {
+            *self.attempt.lock() = None;
+        }
+        slots
     }
 }
 
@@ -151,17 +157,20 @@ impl Server {
         let mut link = connected.map_err(|it| errors::connecting_to_cluster(&it, &self.info))?;
         // NOTE: no call may use the connection before this check. The address may have passed to
         // another cluster, or the host may be frozen although it accepts connections.
-        self.slots(&mut link.connection).await?;
+        self.check(&self.ask(&mut link.connection).await?)?;
         Ok(link)
     }
 
-    async fn slots(&self, connection: &mut MultiplexedConnection) -> Result<Slots, NodeError> {
-        let response = connection
-            .send_packed_command(&cluster::slots_question())
-            .await;
+    async fn ask(&self, connection: &mut MultiplexedConnection) -> Result<Value, NodeError> {
+        let question = cluster::slots_question();
+        let response = connection.send_packed_command(&question).await;
         let response = response.and_then(Value::extract_error);
-        let response = response.map_err(|it| errors::connecting_to_cluster(&it, &self.info))?;
-        let slots = Slots::parse(&response, &self.address())?;
+        response.map_err(|error| errors::connecting_to_cluster(&error, &self.info))
+    }
+
+    /// Returns the slots in `response`, if they are those of the client's cluster.
+    fn check(&self, response: &Value) -> Result<Slots, NodeError> {
+        let slots = Slots::parse(response, &self.address())?;
         self.identity.check(&slots)?;
         Ok(slots)
     }

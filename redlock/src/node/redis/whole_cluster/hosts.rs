@@ -40,6 +40,10 @@ impl Hosts {
         }
     }
 
+    pub(super) fn identity(&self) -> Arc<Identity> {
+        Arc::clone(&self.identity)
+    }
+
     pub(super) fn seeds(&self) -> &[Arc<Host>] {
         &self.seeds
     }

@@ -3,11 +3,11 @@
 use std::sync::{Arc, OnceLock};
 
 use redlock::Redlock;
-use testkit::{Delivery, Direction, Mode, Proxy, RedisCluster, RedisServer, eventually};
+use testkit::{Delivery, Direction, Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
 
 use super::NAMES;
 use crate::support::topologies::until_replication_shows;
-use crate::support::{SECOND, command, logs, millis, unguarded};
+use crate::support::{SECOND, command, commands_run, logs, millis, unguarded};
 
 fn url_at(hosts: &[std::net::SocketAddr]) -> String {
     let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
@@ -135,6 +135,26 @@ async fn a_client_does_not_change_its_cluster_while_a_host_of_its_url_only_hangs
     own.resume().await.unwrap();
     drop(redlock.lock("other").await.unwrap());
     assert_unused(&foreign).await;
+}
+
+#[tokio::test]
+async fn an_idle_client_learns_of_a_new_replica_and_follows_it_when_the_primary_hangs() {
+    let mut cluster = RedisCluster::of_one_shard().await.unwrap();
+    let nowhere = Port::draw().unwrap();
+    let second_host = Proxy::start(nowhere.addr()).await;
+    let redlock = idle_client(&url_at(&[cluster.shards()[0].addr(), second_host.addr()])).await;
+    let new = listed_replica(&mut cluster).await;
+    second_host.lead_to(new.addr());
+    let old = &cluster.shards()[0];
+    // Redis 6.2 does not count subcommands separately.
+    let asked =
+        async || commands_run(old, "cluster|slots").await + commands_run(old, "cluster").await;
+    let before = asked().await;
+    eventually(async || asked().await > before).await;
+    old.pause().await.unwrap();
+    command(&new, &["CLUSTER", "FAILOVER", "TAKEOVER"]).await;
+    let _guard = redlock.lock("job").await.unwrap();
+    assert_eq!(new.keys("job").await, ["job"]);
 }
 
 #[tokio::test]

@@ -3,7 +3,8 @@
 --
 -- The usual reply of every operation is 1, and is left out. The script returns the number of
 -- requests, and then the number and the reply of each request with another reply. So `{ 3, 2, 0 }`
--- says that the second of three requests has the reply 0.
+-- says that the second of three requests has the reply 0. If all replies are the usual one, the
+-- script returns only the negated number of requests, because a list costs the node more.
 --
 -- In ARGV a request is its terms, then the value and the token if its operation has them. The terms
 -- are one word:
@@ -98,10 +99,6 @@ end
 
 -- Free locks --------------------------------------------------------------------------------------
 
--- The letters `t`, `r` and `q` of the plan, and the terms that `r` and `q` stand for.
-local NEW_TERMS, RELEASE, QUIET = 116, 114, 113
-local RELEASE_TERMS, QUIET_TERMS = 'release 1 0 0 0 1', 'release 1 0 0 0 0'
-
 -- The terms that were given last. The two times are nil unless they belong to a usual acquire.
 -- `usual_life` is the life of its counter.
 local last_terms, usual_ttl, usual_life
@@ -115,6 +112,9 @@ local last_terms, usual_ttl, usual_life
 -- longer than their locks, and a usual proposal is not above `highest`, the high-water mark. These
 -- are arguments, because each outer variable of a function costs every call an allocation.
 local function run_usual(first, word, lowest, highest, extra)
+  -- The letters `t`, `r` and `q` of the plan, and the terms that `r` and `q` stand for.
+  local NEW_TERMS, RELEASE, QUIET = 116, 114, 113
+  local RELEASE_TERMS, QUIET_TERMS = 'release 1 0 0 0 1', 'release 1 0 0 0 0'
   -- The node finds a function's own variables fastest.
   local keys, words, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
   local plan = words[1]
@@ -177,7 +177,7 @@ end
 -- Most calls end here. Creating the functions below costs a node more than a free lock does.
 local next_key, next_word, next_terms = run_usual(1, 3, floor, high_mark, time and MINUTE)
 if not next_terms then
-  return replies
+  return replies[2] and replies or -replies[1]
 end
 
 -- Helpers -----------------------------------------------------------------------------------------
@@ -627,4 +627,4 @@ while next_terms do
   next_key, next_word, next_terms =
     run_usual(next_key, next_word, floor, high_mark, time and MINUTE)
 end
-return replies
+return replies[2] and replies or -replies[1]

@@ -34,6 +34,10 @@ fn script_replies(response: &Value, count: usize) -> Option<Vec<&Value>> {
         Value::Int(number) => usize::try_from(*number).ok(),
         _ => None,
     };
+    if let Value::Int(negated) = response {
+        let total = usize::try_from(negated.checked_neg()?).ok()?;
+        return (total == count).then(|| vec![USUAL; count]);
+    }
     let (total, unusual) = response.as_sequence()?.split_first()?;
     let (pairs, []) = unusual.as_chunks() else {
         return None;
@@ -258,6 +262,8 @@ mod tests {
         for wrong in [&[][..], &[2], &[4], &[3, 2], &[3, 0, 0], &[3, 4, 0]] {
             assert_eq!(script_replies(&list(wrong), 3), None, "{wrong:?}");
         }
+        assert_eq!(script_replies(&Value::Int(-3), 3), Some(vec![USUAL; 3]));
+        assert_eq!(script_replies(&Value::Int(-2), 3), None);
         assert_eq!(script_replies(&Value::Int(3), 3), None);
     }
 

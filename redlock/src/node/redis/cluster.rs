@@ -34,7 +34,7 @@ pub(super) async fn send(
 pub(super) async fn run(shard: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
     let response = ask(shard, command).await;
     if code(&response) == Some("NOSCRIPT") {
-        return load_and_retry(shard, command).await;
+        return Box::pin(load_and_retry(shard, command)).await;
     }
     response
 }

@@ -145,7 +145,7 @@ impl Router {
     async fn send(self: Arc<Self>, command: Cmd) -> Result<Value, CallError> {
         let response = match cluster::slot_of(&command) {
             Some(slot) => self.send_to_shard(slot, &command).await,
-            None if cluster::loads_script(&command) => self.send_to_all(&command).await,
+            None if cluster::loads_script(&command) => Box::pin(self.send_to_all(&command)).await,
             None => self.ask(&self.home, &command).await,
         };
         response?.map_err(|error| cluster::call_error(&error, &command))
@@ -156,6 +156,20 @@ impl Router {
     async fn send_to_shard(&self, slot: u16, command: &Cmd) -> Attempt {
         let first = self.owner(slot);
         let attempt = self.ask(&first, command).await;
+        if matches!(attempt, Ok(Ok(_))) {
+            return attempt;
+        }
+        // Box this rare case, so that it does not enlarge the future of every call.
+        Box::pin(self.reroute(slot, command, first, attempt)).await
+    }
+
+    async fn reroute(
+        &self,
+        slot: u16,
+        command: &Cmd,
+        first: Arc<Host>,
+        attempt: Attempt,
+    ) -> Attempt {
         let reload = match &attempt {
             Ok(Err(error)) if error.code() == Some("MOVED") => {
                 let reload = self.reload(Some(&first)).await;

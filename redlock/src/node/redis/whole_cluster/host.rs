@@ -79,6 +79,9 @@ impl Host {
     /// The same, but returns `None` if the attempt is still open `limit` after its start.
     pub(super) async fn connection_within(&self, limit: Duration) -> State {
         let (began, mut state) = self.present_attempt();
+        if let ended @ Some(_) = &*state.borrow() {
+            return ended.clone();
+        }
         let left = limit.saturating_sub(began.elapsed());
         let ended = timeout(left, state.wait_for(Option::is_some)).await;
         ended.ok()?.ok()?.clone()

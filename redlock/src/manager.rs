@@ -8,8 +8,8 @@ pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod lock_state;
 pub(crate) mod preflight;
-mod sentinels;
 pub(crate) mod votes;
+mod warnings;
 pub(crate) mod watch;
 
 use std::fmt;

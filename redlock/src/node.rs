@@ -22,8 +22,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 pub(crate) use self::floor::LongCounters;
+pub(crate) use self::info::{CLUSTER_REPLACED, UNVERIFIED, WHOLE_CLUSTER};
 pub use self::info::{NodeInfo, Role};
-pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
 pub use self::peers::Peers;
 pub(crate) use self::primary::{CONFIRMATION, LEAST_DOWN_AFTER, NO_MAJORITY, ONE_ADDRESS};
 #[cfg(feature = "tls-no-provider")]
@@ -131,7 +131,7 @@ pub struct NodeStatus {
     pub(crate) long_counters: Option<LongCounters>,
     /// The Sentinels' `down-after-milliseconds`, if it is too short for a machine that is cut off.
     pub(crate) short_down_after: Option<Duration>,
-    /// What an operator should know about the node's URL or its Sentinels.
+    /// What an operator should know about the node's URL, its Sentinels or its cluster.
     pub(crate) warnings: Option<Arc<[String]>>,
 }
 

@@ -88,6 +88,8 @@ pub struct RedisNode {
     connection: Connection<RedisSession>,
     dialer: Arc<Dialer>,
     url_warning: Option<Arc<[String]>>,
+    #[cfg(feature = "cluster")]
+    cluster: Option<Arc<whole_cluster::Cluster>>,
     #[cfg(feature = "sentinel")]
     sentinels: Option<Arc<sentinel::Sentinels>>,
 }
@@ -162,10 +164,13 @@ impl RedisNode {
                 let url = url::cluster::ClusterUrl::parse(url)?;
                 let name = url.name.clone();
                 let cluster = Arc::new(whole_cluster::Cluster::new(url));
-                Ok(Self::new(name, true, dialer, move |dialer, progress| {
-                    let cluster = Arc::clone(&cluster);
+                let shared = Arc::clone(&cluster);
+                let node = Self::new(name, true, dialer, move |dialer, progress| {
+                    let cluster = Arc::clone(&shared);
                     async move { whole_cluster::connect(cluster, dialer, &progress).await }.boxed()
-                }))
+                });
+                let cluster = Some(cluster);
+                Ok(Self { cluster, ..node })
             }
             #[cfg(feature = "sentinel")]
             Kind::Sentinel => {
@@ -306,6 +311,8 @@ impl RedisNode {
             connection: Connection::new(name.into(), transport),
             dialer,
             url_warning: None,
+            #[cfg(feature = "cluster")]
+            cluster: None,
             #[cfg(feature = "sentinel")]
             sentinels: None,
         }
@@ -368,6 +375,8 @@ impl Node for RedisNode {
 
     fn status(&self) -> NodeStatus {
         let warnings = self.url_warning.clone();
+        #[cfg(feature = "cluster")]
+        let warnings = warnings.or_else(|| self.cluster.as_ref()?.warnings());
         #[cfg(feature = "sentinel")]
         let warnings = warnings.or_else(|| self.sentinels.as_ref()?.warnings());
         NodeStatus {

@@ -35,8 +35,8 @@ const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 const CLOSING: Duration = Duration::from_millis(500);
 /// Longest wait for the eviction policies of the nodes.
 const POLICIES: Duration = Duration::from_secs(1);
-/// How often a run checks whether the Sentinels still confirm its primary.
-const SENTINELS: Duration = Duration::from_millis(500);
+/// How often a run looks for new warnings of its nodes.
+const WARNINGS: Duration = Duration::from_millis(500);
 /// Longest wait for standard error before the command starts, so that our lines usually come first.
 const FIRST_LINES: Duration = Duration::from_millis(100);
 /// Longest wait for standard error at the end, after a signal.
@@ -135,7 +135,7 @@ async fn lock_and_run(
     let result = match acquired {
         Ok(Start::Locked(guard)) => tokio::select! {
             biased;
-            never = warn_of_sentinels(&redlock, output) => match never {},
+            never = warn_of_other_holders(&redlock, output) => match never {},
             result = run_job(guard, &target, options, signals, output) => result,
         },
         Ok(Start::Skipped) => {
@@ -163,17 +163,16 @@ async fn lock_and_run(
     result
 }
 
-/// Warns each time that a node loses the majority of its Sentinels, and once if its URL cannot give
-/// one.
-async fn warn_of_sentinels(redlock: &Redlock, output: Output) -> Infallible {
+/// Warns whenever a node's Sentinels or its cluster give a new reason to fear a second holder.
+async fn warn_of_other_holders(redlock: &Redlock, output: Output) -> Infallible {
     let mut earlier = Vec::new();
     loop {
-        let warnings = redlock.unconfirmed_primaries();
+        let warnings = redlock.exclusion_warnings();
         for warning in warnings.iter().filter(|it| !earlier.contains(*it)) {
             output.warn(warning);
         }
         earlier = warnings;
-        sleep(SENTINELS).await;
+        sleep(WARNINGS).await;
     }
 }
 

@@ -1,6 +1,6 @@
 //! Finds the client's cluster for a new connection, beginning with the hosts of the URL.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -16,6 +16,7 @@ use super::slots::Slots;
 use crate::background;
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::node::CLUSTER_REPLACED;
 use crate::node::connection::Progress;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::{Failure, combined};
@@ -28,13 +29,13 @@ const OTHER_HOSTS: Duration = Duration::from_secs(1);
 
 const UNDECIDED: &str = "a host of the URL belongs to another cluster, and the known servers do not \
     respond; if the cluster was replaced, restart this client";
-const REPLACED: &str = "no known server of the cluster responds, and the URL leads to another \
-    cluster, so locks go there now; it does not know the locks of the former cluster";
 
 /// The cluster of one node. It outlives the node's connections.
 pub(in crate::node::redis) struct Cluster {
     url: ClusterUrl,
     identity: Mutex<Arc<Identity>>,
+    /// Set when the client first moves to another cluster.
+    warnings: OnceLock<Arc<[String]>>,
 }
 
 /// The first response of a cluster.
@@ -49,7 +50,12 @@ impl Cluster {
         Self {
             url,
             identity: Mutex::default(),
+            warnings: OnceLock::new(),
         }
+    }
+
+    pub(in crate::node::redis) fn warnings(&self) -> Option<Arc<[String]>> {
+        self.warnings.get().cloned()
     }
 
     /// Makes later connections look for the cluster with this `identity`.
@@ -83,8 +89,10 @@ impl Cluster {
         // The former connections keep the former identity, so they never mix the two clusters.
         let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
+        self.warnings
+            .get_or_init(|| [CLUSTER_REPLACED.to_owned()].into());
         let node = self.url.name.clone();
-        background::log(move || tracing::warn!(%node, "{REPLACED}"));
+        background::log(move || tracing::warn!(%node, "{CLUSTER_REPLACED}"));
         Ok((hosts, entry))
     }
 }

@@ -22,6 +22,9 @@ use crate::node::redis::{cluster, errors, session};
 /// The least time between two attempts to connect.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
+/// What a cluster means by the port 0.
+const NO_ADDRESS: &str = "the cluster has lost its address, because another server responds there";
+
 /// `None` while the client connects.
 type State = Option<Result<MultiplexedConnection, NodeError>>;
 
@@ -150,6 +153,9 @@ impl Server {
 
     /// Connects with RESP2, because a cluster sends no notices.
     async fn open(&self) -> Result<Link, NodeError> {
+        if self.address().port == 0 {
+            return Err(NodeError::unsent(Cause::NotReady, NO_ADDRESS));
+        }
         let settings = self.info.redis_settings().clone().set_skip_set_lib_name();
         let info = self.info.clone().set_redis_settings(settings);
         let progress = Progress::new();

@@ -67,6 +67,18 @@ async fn a_client_stays_with_its_cluster_when_another_one_gets_a_primarys_addres
     assert_unused(old).await;
 }
 
+#[tokio::test]
+async fn a_shard_whose_address_was_reused_without_a_failover_fails_with_that_reason() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let redlock = idle_client(&cluster.url()).await;
+    let lost = &cluster.shards()[0];
+    RedisCluster::reuse_address_of(lost).await.unwrap();
+    let error = async || redlock.try_lock("b").await.unwrap_err().to_string();
+    eventually(async || error().await.contains("another server responds there")).await;
+    drop(redlock.try_lock("c").await.unwrap());
+    assert_unused(lost).await;
+}
+
 /// With its own servers dead, a reload of the slots can succeed only at the replica's address.
 #[tokio::test]
 async fn a_client_takes_no_slots_from_another_cluster_at_a_replicas_address() {
@@ -120,6 +132,7 @@ async fn a_cluster_that_is_replaced_behind_the_url_is_used_with_a_warning() {
         guard.release().await.unwrap();
         let is_warning = |(_, line): &(_, String)| line.contains("leads to another cluster");
         eventually(async || logs::about(&url).iter().any(is_warning)).await;
+        assert_eq!(redlock.exclusion_warnings().len(), 1, "`run` prints it too");
     }
 }
 

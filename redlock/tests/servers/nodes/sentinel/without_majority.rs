@@ -21,7 +21,7 @@ async fn cycle(redlock: &Redlock) -> Result<(), LockError> {
 /// once more after that.
 async fn goes_on_and_warns(redlock: &Redlock) {
     eventually(async || {
-        let has_noticed = !redlock.unconfirmed_primaries().is_empty();
+        let has_noticed = !redlock.exclusion_warnings().is_empty();
         cycle(redlock).await.unwrap();
         has_noticed
     })
@@ -151,7 +151,7 @@ async fn with_a_short_list_of_sentinels_or_without_info_a_client_goes_on_without
     kill_all(&sentinels).await;
     for redlock in &managers {
         let lacks_majority = |warning: &String| warning.contains("no majority");
-        eventually(async || redlock.unconfirmed_primaries().iter().any(lacks_majority)).await;
+        eventually(async || redlock.exclusion_warnings().iter().any(lacks_majority)).await;
         cycle(redlock).await.unwrap();
     }
 }

@@ -93,16 +93,16 @@ async fn a_waiting_run_survives_the_failover_of_a_single_shard_behind_a_proxy() 
 
     command(&replica, &["CLUSTER", "FAILOVER"]).await;
     until_replication_shows(primary, "role:slave").await;
-    let error = without_info.try_lock("other").await.unwrap_err();
-    let LockError::Unavailable {
-        nodes,
-        is_lasting: false,
-        ..
-    } = &error
-    else {
-        panic!("{error:?}")
-    };
-    assert_eq!(nodes[0].cause, Cause::Replica, "{error}");
+    // Gossip that arrives out of order can make the old primary respond with `CLUSTERDOWN` first.
+    eventually(async || match without_info.try_lock("other").await {
+        Err(LockError::Unavailable {
+            nodes,
+            is_lasting: false,
+            ..
+        }) => nodes[0].cause == Cause::Replica,
+        other => panic!("{other:?}"),
+    })
+    .await;
     standby.until_it_says("replica").await;
     address.lead_to(replica.addr());
     standby.takes_over(&replica).await;

@@ -177,7 +177,7 @@ impl Server {
         response.map_err(|error| errors::connecting_to_cluster(&error, &self.info))
     }
 
-    /// Returns the slots in `response`, if they are those of the client's cluster.
+    /// Returns the slots in `response`, if they belong to the client's cluster.
     fn check(&self, response: &Value) -> Result<Slots, NodeError> {
         let slots = Slots::parse(response, &self.address())?;
         self.identity.check(&slots)?;

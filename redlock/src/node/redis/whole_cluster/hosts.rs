@@ -59,7 +59,7 @@ impl Hosts {
         host
     }
 
-    /// Returns the hosts at `addresses`, and those of the URL.
+    /// Returns the hosts at `addresses`, followed by the URL's hosts.
     pub(super) fn with_seeds(&self, addresses: &[Address]) -> Vec<Arc<Host>> {
         let hosts = addresses.iter().map(|address| self.at(address));
         hosts.chain(self.seeds.iter().cloned()).collect()

@@ -26,7 +26,7 @@ struct Known {
 }
 
 impl Identity {
-    /// Fails if `slots` are those of another cluster. Otherwise remembers their servers.
+    /// Fails if `slots` belong to another cluster. Otherwise remembers their servers.
     pub(super) fn check(&self, slots: &Slots) -> Result<(), NodeError> {
         let mut known = self.0.lock();
         let ids = slots.ids();

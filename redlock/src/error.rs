@@ -15,18 +15,23 @@ use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS, default_own
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LockError {
-    /// Another client holds the resource.
+    /// Another client holds the resource, or several have kept asking for it at the same moment.
     #[error(
         "{}`{resource}` {}",
         if *has_several_names { "one of " } else { "" },
-        held(&who(holder.as_deref(), *is_own), *retry_after, *never_expires, *too_many_readers)
+        if *is_tie {
+            tied(*retry_after)
+        } else {
+            held(&who(holder.as_deref(), *is_own), *retry_after, *never_expires, *too_many_readers)
+        }
     )]
     #[non_exhaustive]
     Contended {
         /// The requested resource.
         resource: String,
         /// The rest of the holder's lease, or `max_ttl` if the key never expires. It is an upper
-        /// bound if the holder releases, and says nothing if the holder renews.
+        /// bound if the holder releases, and says nothing if the holder renews. If several clients
+        /// have kept each other from the lock, it is a random pause of at most a second.
         retry_after: Duration,
         /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client
         /// has set it. `None` if no client is known to hold a quorum of nodes, for example because
@@ -43,6 +48,9 @@ pub enum LockError {
         /// Whether the holder is a lease of the same manager.
         #[doc(hidden)]
         is_own: bool,
+        /// Whether attempts of other clients have refused this one, and no lease.
+        #[doc(hidden)]
+        is_tie: bool,
     },
     /// No quorum of nodes granted the lock, because nodes did not respond or do not vote.
     #[error(
@@ -322,6 +330,14 @@ fn held(
     }
     format!(
         "is held by {holder}; its lease runs another {} unless renewed",
+        shown(retry_after)
+    )
+}
+
+fn tied(retry_after: Duration) -> String {
+    format!(
+        "is wanted by several clients at once, and none of them had a quorum of nodes; try again \
+         in {}",
         shown(retry_after)
     )
 }

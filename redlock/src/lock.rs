@@ -8,6 +8,7 @@ pub(crate) mod guard;
 mod mark;
 mod outcome;
 mod terms;
+mod trying;
 mod waiting;
 
 use std::borrow::Cow;

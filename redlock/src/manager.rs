@@ -82,7 +82,10 @@ impl Redlock {
         )
     }
 
-    /// Requests a lock in one attempt, without waiting.
+    /// Requests a lock without waiting for its holder. That usually takes one attempt.
+    ///
+    /// Clients that ask at the same moment can split the nodes, so that none of them gets a quorum.
+    /// After such a tie, the request tries again up to four times, for up to two more seconds.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -128,7 +131,8 @@ impl Redlock {
         self.lock(resource).shared()
     }
 
-    /// Requests a [shared lock](Self::lock_shared) in one attempt, without waiting.
+    /// Requests a [shared lock](Self::lock_shared) without waiting, like
+    /// [`try_lock`](Self::try_lock).
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

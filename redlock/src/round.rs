@@ -4,6 +4,7 @@
 //! the decision. Later responses are still recorded.
 
 pub(crate) mod nodes;
+pub(crate) mod tie;
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};

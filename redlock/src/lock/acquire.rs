@@ -3,9 +3,10 @@
 use std::slice;
 use std::sync::Arc;
 
-use super::attempt::Acquisition;
+use super::attempt::{Acquisition, Plan};
 use super::guard::Guard;
 use super::terms::{Patience, Terms};
+use super::trying::{Refused, retry_ties};
 use super::waiting::wait_for_one;
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -21,11 +22,13 @@ pub(super) async fn acquire(
     start: Moment,
 ) -> Result<Guard, LockError> {
     let keys = resource.keys(&shared.prefix)?;
-    let acquisition = Acquisition::new(shared, label, &keys, terms);
+    let choice = Acquisition::new(shared, label, &keys, terms);
     match terms.patience {
-        Patience::Once => acquisition.once().await,
-        Patience::Wait(wait) => {
-            wait_for_one(slice::from_ref(&acquisition), label, start, wait).await
-        }
+        Patience::Once => match choice.once(Plan::ONCE).await {
+            Ok(guard) => Ok(guard),
+            // Box the retries, so that they do not enlarge the future of every request.
+            Err(failure) => Box::pin(retry_ties(vec![Refused { choice, failure }])).await,
+        },
+        Patience::Wait(wait) => wait_for_one(slice::from_ref(&choice), label, start, wait).await,
     }
 }

@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use rand::RngExt as _;
 
-use super::attempt::Acquisition;
-use super::errors::{holds_data, most_telling, timed_out};
+use super::attempt::{Acquisition, Plan};
+use super::errors::{holds_data, timed_out};
 use super::guard::Guard;
 use super::terms::{Patience, Terms};
+use super::trying::{Refused, error_of, retry_ties};
 use super::waiting::wait_for_one;
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -39,26 +40,33 @@ pub(super) async fn acquire(
         .map(|it| Acquisition::new(shared, &it.label, &it.keys, terms))
         .collect();
     match terms.patience {
-        Patience::Once => try_each(&choices).await,
+        Patience::Once => match try_each(&choices).await {
+            Ok(guard) => Ok(guard),
+            Err(refused) => retry_ties(refused).await,
+        },
         Patience::Wait(Some(wait)) if wait.is_zero() => {
             let tried = try_each(&choices).await;
-            tried.map_err(|last| timed_out(shared, label, start, last))
+            tried.map_err(|refused| timed_out(shared, label, start, error_of(refused)))
         }
         Patience::Wait(wait) => wait_for_one(&choices, label, start, wait).await,
     }
 }
 
-/// Makes one attempt for each name, until one succeeds.
-async fn try_each(choices: &[Acquisition<'_>]) -> Result<Guard, LockError> {
-    let mut errors = Vec::new();
-    for choice in choices {
-        match choice.once().await {
+/// Makes one attempt for each name, until one succeeds. Stops at a failure that concerns all names,
+/// and returns only that one.
+async fn try_each<'a>(choices: &[Acquisition<'a>]) -> Result<Guard, Vec<Refused<'a>>> {
+    let mut refused = Vec::new();
+    for &choice in choices {
+        let failure = match choice.once(Plan::ONCE).await {
             Ok(guard) => return Ok(guard),
-            Err(error) if concerns_one_name(&error, &choice.shared.nodes) => errors.push(error),
-            Err(error) => return Err(error),
+            Err(failure) => failure,
+        };
+        if !concerns_one_name(&failure.error, &choice.shared.nodes) {
+            return Err(vec![Refused { choice, failure }]);
         }
+        refused.push(Refused { choice, failure });
     }
-    Err(most_telling(errors))
+    Err(refused)
 }
 
 /// Whether an attempt for another name may succeed after `error`.

@@ -21,6 +21,7 @@ use crate::protocol::quorum::{Outcome, on_quorum};
 use crate::protocol::resource::{Claim, SHARED, is_from_this_crate};
 use crate::queue::{Keys, Rejection};
 use crate::round::nodes::CONNECTING;
+use crate::round::tie::Tie;
 use crate::round::{Round, Until, Verdict};
 use crate::shared::Shared;
 
@@ -44,17 +45,23 @@ pub(super) struct Plan {
     pub(super) left: Option<Duration>,
     /// Whether other processes want the lock.
     pub(super) is_contended: bool,
-    /// Whether the caller gets the error of this attempt in any case.
+    /// Whether the caller does not wait, and so gets the error of this attempt unless it is a tie.
     pub(super) is_only: bool,
 }
 
 impl Plan {
-    /// The only attempt of a request that does not wait.
-    const ONCE: Self = Self {
+    /// The first attempt of a request that does not wait.
+    pub(super) const ONCE: Self = Self {
         tokens: 1,
         left: None,
         is_contended: false,
         is_only: true,
+    };
+
+    /// A retry of such a request. A quorum has just responded, so it gives no time to connect.
+    pub(super) const AFTER_TIE: Self = Self {
+        left: Some(Duration::ZERO),
+        ..Self::ONCE
     };
 
     /// Returns an attempt of a waiting task. It reserves tokens if its lease can be handed to the
@@ -101,11 +108,20 @@ struct Attempt<'a> {
 }
 
 impl Failure {
-    fn new(error: LockError, verdict: &Verdict) -> Self {
+    fn hopeless(error: LockError) -> Self {
+        Self {
+            error,
+            rejection: Rejection::default(),
+            is_hopeless: true,
+            by_readers: false,
+        }
+    }
+
+    fn new(error: LockError, verdict: &Verdict, tie: Option<Tie>) -> Self {
         let holders = || verdict.held().map(|(holder, _)| holder);
         let rejection = Rejection {
             free_in: error.retry_after().filter(|_| error.is_contended()),
-            was_split: verdict.tokens().next().is_some(),
+            tie,
             expects_notice: on_quorum(holders(), verdict.responses.len())
                 .is_some_and(is_from_this_crate),
             holder: holders().next().map(<[u8]>::to_vec),
@@ -135,10 +151,9 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    /// Makes the only attempt of a request that does not wait.
-    pub(super) async fn once(&self) -> Result<Guard, LockError> {
-        let attempt = self.attempt(Plan::ONCE).await;
-        let guard = attempt.map_err(|failure| failure.error)?;
+    /// Makes an attempt for a request that does not wait, and so has no place in the queue.
+    pub(super) async fn once(&self, plan: Plan) -> Result<Guard, Failure> {
+        let guard = self.attempt(plan).await?;
         self.shared.queue.hold(&guard);
         Ok(guard)
     }
@@ -201,13 +216,17 @@ impl Attempt<'_> {
         let limit = nodes.limits.round(ttl);
         let extra = plan.extra(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
+        let claim = &self.claim;
+        let tie = |verdict: &Verdict| Tie::of(claim, verdict, nodes);
         let may_last = verdict.lasting() > 0 || verdict.has_some_data();
         // If the caller gets no retry, detect a mixed defeat: neither the rejections alone nor the
         // node failures alone rule out a quorum. Of three nodes, for example, one has rejected the
         // attempt and one has failed. The third response then decides between the errors
         // "contended" and "unavailable", so we wait for it below.
-        let is_unclear = plan.is_only && !verdict.tally.refuted() && !verdict.tally.crippled();
-        if verdict.tally.outcome() == Outcome::Lost && (may_last || is_unclear) {
+        let is_mixed = !verdict.tally.refuted() && !verdict.tally.crippled();
+        // What looks like a tie is unclear too, because the missing responses may show a holder.
+        let is_unclear = || plan.is_only && (is_mixed || tie(&verdict).is_some());
+        if verdict.tally.outcome() == Outcome::Lost && (may_last || is_unclear()) {
             // Wait for the remaining nodes before choosing the error, because only all responses
             // show whether a retry can succeed.
             verdict = nodes
@@ -221,13 +240,10 @@ impl Attempt<'_> {
         if planted("validity-from-reply") {
             self.start = nodes.clock.now();
         }
-        let failed = |error| Failure::new(error, &verdict);
+        let failed = |error| Failure::new(error, &verdict, tie(&verdict));
         if verdict.tally.outcome() != Outcome::Won || verdict.has_duplicates() {
             if let Some(error) = self.one_cluster_twice(&verdict) {
-                return Err(Failure {
-                    is_hopeless: true,
-                    ..failed(error)
-                });
+                return Err(Failure::hopeless(error));
             }
             return Err(failed(self.explain(&verdict)));
         }

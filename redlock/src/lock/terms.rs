@@ -19,7 +19,7 @@ pub(super) struct Terms {
 /// How long a request tries.
 #[derive(Clone, Copy)]
 pub(crate) enum Patience {
-    /// One attempt.
+    /// One attempt, and a few more after a tie.
     Once,
     /// Retries for this long; `None` retries forever.
     Wait(Option<Duration>),

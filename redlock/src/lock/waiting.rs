@@ -14,6 +14,7 @@ use crate::error::LockError;
 use crate::lease::Lease;
 use crate::protocol::limits::Access;
 use crate::queue::{Tickets, Turn};
+use crate::round::tie::Tie;
 use crate::shared::Shared;
 
 /// Acquires one of `choices` within `wait` from `start`. There is at least one, and all have the
@@ -49,6 +50,7 @@ pub(super) async fn wait_for_one(
             shared,
             choices,
             marks: BTreeMap::new(),
+            ties: BTreeMap::new(),
             tickets: Tickets::new(&shared.queue, keys, options, until),
             last_error: None,
         };
@@ -68,6 +70,8 @@ struct WaitingTask<'a> {
     choices: &'a [Acquisition<'a>],
     /// The marks that keep new readers out, by the number of their choice.
     marks: BTreeMap<usize, Mark<'a>>,
+    /// The latest tie of each choice, by its number.
+    ties: BTreeMap<usize, Tie>,
     tickets: Tickets<'a>,
     last_error: Option<LockError>,
 }
@@ -102,7 +106,12 @@ impl WaitingTask<'_> {
 
     /// Notes a failed attempt for the choice with this number. Returns its error if no retry can
     /// succeed.
-    fn failed(&mut self, number: usize, failure: Failure) -> Result<(), LockError> {
+    fn failed(&mut self, number: usize, mut failure: Failure) -> Result<(), LockError> {
+        if let Some(tie) = failure.rejection.tie.clone()
+            && let Some(earlier) = self.ties.insert(number, tie)
+        {
+            self.choices[number].note_new_rival(&mut failure, &earlier);
+        }
         tracing::debug!(error = %failure.error, "attempt failed");
         if failure.by_readers {
             let new = || Mark::new(self.shared, self.choices[number].keys);

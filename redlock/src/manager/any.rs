@@ -29,8 +29,9 @@ impl Redlock {
         self.request(any(names), Patience::Wait(self.shared.wait))
     }
 
-    /// Requests a lock like [`lock_any`](Self::lock_any), without waiting: it makes at most one
-    /// attempt for each name, one after another. If all are held, the error names the one whose
+    /// Requests a lock like [`lock_any`](Self::lock_any), without waiting: it makes one
+    /// attempt for each name, one after another, and then retries ties like
+    /// [`try_lock`](Self::try_lock). If all are held, the error names the one whose
     /// lease ends first.
     ///
     /// ```

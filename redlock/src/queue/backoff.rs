@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::pauses::poll_interval;
 use crate::clock::Moment;
 use crate::rng::Rng;
+use crate::round::tie::Tie;
 
 /// Longest pause between attempts without release notices.
 const LONGEST: Duration = Duration::from_millis(100);
@@ -30,8 +31,8 @@ pub(super) enum Notices {
 pub(crate) struct Rejection {
     /// The rest of the holder's lease, if the lock is held.
     pub(crate) free_in: Option<Duration>,
-    /// Whether some nodes granted the lock, but no quorum.
-    pub(crate) was_split: bool,
+    /// The tie, if rivals may have split the nodes.
+    pub(crate) tie: Option<Tie>,
     /// Whether the holder's release will wake the task. Other Redlock clients send no notice, and
     /// neither does a client that has won only a minority of the nodes.
     pub(crate) expects_notice: bool,
@@ -46,6 +47,8 @@ pub(super) struct Backoff {
     most: Duration,
     /// The value that held the lock at the last attempt, and when it was first seen.
     holder: Option<(Vec<u8>, Moment)>,
+    /// How many attempts in a row have ended in a tie.
+    ties: u32,
 }
 
 impl Default for Backoff {
@@ -53,6 +56,7 @@ impl Default for Backoff {
         Self {
             most: SHORTEST,
             holder: None,
+            ties: 0,
         }
     }
 }
@@ -66,11 +70,15 @@ impl Backoff {
         now: Moment,
         rng: &Rng,
     ) -> Duration {
-        if rejection.was_split {
-            // Reset the backoff to retry soon. Several clients have split the nodes and none has
-            // the lock, so no release notice will come.
-            *self = Self::default();
+        if let Some(tie) = rejection.tie {
+            let pause = tie.pause(self.ties, rng);
+            *self = Self {
+                ties: self.ties.saturating_add(1),
+                ..Self::default()
+            };
+            return pause;
         }
+        self.ties = 0;
         if rejection.expects_notice && matches!(notices, Notices::Subscribed) {
             // Skip the short pauses. A release notice will wake the task, so quick polls would only
             // load the nodes.

@@ -25,6 +25,8 @@ pub(super) enum Prospect {
     Asked(Moment),
     /// Another process has the name, or goes first. The next attempt is due at this time.
     Taken(Moment),
+    /// The last attempt ended in a tie. The next one is due at this time, or after a release.
+    Tied(Moment),
 }
 
 impl Retry {
@@ -32,7 +34,7 @@ impl Retry {
     pub(super) fn due_at(&self) -> Option<Moment> {
         match self.prospect {
             Prospect::Free => None,
-            Prospect::Asked(at) | Prospect::Taken(at) => Some(at),
+            Prospect::Asked(at) | Prospect::Taken(at) | Prospect::Tied(at) => Some(at),
         }
     }
 
@@ -44,19 +46,27 @@ impl Retry {
         }
     }
 
+    /// Schedules the retry after a tie. Only a release makes it due sooner. The start of a
+    /// subscription does not, because that comes at the same moment for all rivals.
+    pub(super) fn tied(&mut self, next_at: Moment) {
+        if self.prospect != Prospect::Free {
+            self.prospect = Prospect::Tied(next_at);
+        }
+    }
+
     /// Makes an attempt due now, because this process is next. Either another process has released
     /// the name, or the subscription has just begun and may have missed a release.
     pub(super) fn next_in_turn(&mut self, is_release: bool, now: Moment) {
         if is_release {
             self.prospect = Prospect::Free;
-        } else if self.prospect != Prospect::Free {
+        } else if matches!(self.prospect, Prospect::Asked(_) | Prospect::Taken(_)) {
             self.prospect = Prospect::Taken(now);
         }
     }
 
     /// Postpones the next poll to `moment`, because another process has just begun its turn.
     pub(super) fn not_before(&mut self, moment: Moment) {
-        if let Prospect::Taken(due_at) = &mut self.prospect {
+        if let Prospect::Taken(due_at) | Prospect::Tied(due_at) = &mut self.prospect {
             *due_at = moment.max(*due_at);
         }
     }

@@ -240,8 +240,13 @@ impl<'a> Ticket<'a> {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.last_error = Some(error.clone());
             let rng = &self.queue.nodes.rng;
+            let is_tie = rejection.tie.is_some();
             let pause = waiting.retry.backoff.after(rejection, notices, now, rng);
-            waiting.retry.failed(now.after(pause));
+            if is_tie {
+                waiting.retry.tied(now.after(pause));
+            } else {
+                waiting.retry.failed(now.after(pause));
+            }
         });
     }
 
@@ -349,6 +354,7 @@ impl<'a> Ticket<'a> {
                 has_several_names: self.keys.len() > 1,
                 is_own: holder.is_some(),
                 holder,
+                is_tie: false,
                 never_expires: false,
                 too_many_readers: false,
             }

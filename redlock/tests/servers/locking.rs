@@ -9,4 +9,5 @@ mod futures;
 mod handover;
 mod reader_lists;
 mod shared;
+mod ties;
 mod waiting;

@@ -10,5 +10,6 @@ mod many_readers;
 mod options;
 mod round_trips;
 mod shared;
+mod ties;
 mod turns;
 mod without_notices;

@@ -1,11 +1,38 @@
 //! The error of a failed attempt, from the responses of the nodes.
 
-use super::{Acquisition, Attempt};
+use super::{Acquisition, Attempt, Failure};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
 use crate::protocol::quorum::{Outcome, on_quorum};
 use crate::protocol::resource::{FULL, SHARED, owner_of};
 use crate::round::Verdict;
+use crate::round::tie::Tie;
+
+/// The `retry_after` of a tie is as long as the pause after this many earlier ties.
+const TIES_BEFORE_ERROR: u32 = 4;
+
+impl Acquisition<'_> {
+    /// Returns whether `failure` is a tie with a rival that the `earlier` tie did not have. If so,
+    /// the refusals come from other attempts and not from a lease, and the error is changed to say
+    /// that.
+    pub(in crate::lock) fn note_new_rival(&self, failure: &mut Failure, earlier: &Tie) -> bool {
+        let tie = failure.rejection.tie.as_ref();
+        let Some(tie) = tie.filter(|tie| tie.has_new_rival(earlier)) else {
+            return false;
+        };
+        failure.error = LockError::Contended {
+            resource: self.name.to_owned(),
+            retry_after: tie.pause(TIES_BEFORE_ERROR, &self.shared.nodes.rng),
+            holder: None,
+            has_several_names: self.keys.len() > 1,
+            is_own: false,
+            is_tie: true,
+            never_expires: false,
+            too_many_readers: false,
+        };
+        true
+    }
+}
 
 impl Attempt<'_> {
     /// Returns the error of a failed round: contended or unavailable, by what made the quorum
@@ -39,6 +66,7 @@ impl Attempt<'_> {
             holder: holder.map(owner_of),
             has_several_names: keys.len() > 1,
             is_own: holder.is_some_and(|value| shared.has_set(keys, value)),
+            is_tie: false,
             never_expires: verdict.is_blocked_by_data(),
             too_many_readers: held().any(|(value, _)| is_full(value)),
         }

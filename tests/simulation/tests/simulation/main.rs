@@ -5,7 +5,8 @@
 //! locks, `faults.rs` injects faults, and `record.rs` has the events and the invariants. `mixed.rs`
 //! runs managers with different settings. `resting.rs` lets counters expire among clients with
 //! wrong clocks. `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks
-//! that outlast `max_ttl`. `tests/README.md` explains how to replay a seed.
+//! that outlast `max_ttl`. `rivals.rs` checks that a free lock finds a winner. `tests/README.md`
+//! explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
     clippy::unwrap_used,
@@ -19,13 +20,14 @@ mod mixed;
 mod plan;
 mod record;
 mod resting;
+mod rivals;
 mod slots;
 mod world;
 
 use std::ops::Range;
 use std::process::Command;
 
-use plan::{MIXED, Plan, RESTING};
+use plan::{MIXED, Plan, RESTING, RIVALS};
 use record::Report;
 use world::run;
 
@@ -125,8 +127,18 @@ fn fencing_tokens_grow_after_counters_expire_despite_wrong_client_clocks() {
 }
 
 #[test]
+fn a_free_lock_finds_a_winner_among_rivals_within_a_bound_of_round_trips() {
+    let report = run_all(RIVALS..RIVALS + SHARE);
+    insist(&report);
+    assert_eq!(report.met.missing(&rivals::WANTED), [""; 0]);
+}
+
+#[test]
 fn the_same_simulation_seed_gives_an_identical_history() {
-    for seed in (0..20).chain(RESTING..RESTING + 5) {
+    for seed in (0..20)
+        .chain(RESTING..RESTING + 5)
+        .chain(RIVALS..RIVALS + 5)
+    {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {
             assert_eq!(one, other, "seed {seed}, line {line}");
@@ -251,6 +263,16 @@ fn the_simulation_catches_waiting_writers_that_are_starved_by_readers() {
 #[test]
 fn the_simulation_catches_a_handover_that_reuses_a_fencing_token() {
     caught("hand-over-repeats-token", "which another client has");
+}
+
+#[test]
+fn the_simulation_catches_pauses_after_a_tie_that_ignore_the_distance() {
+    caught_among(RIVALS..RIVALS + SHARE, "ties-in-step", "stays free for");
+}
+
+#[test]
+fn the_simulation_catches_a_try_lock_that_gives_up_after_a_tie() {
+    caught_among(RIVALS..RIVALS + SHARE, "ties-not-retried", "no rival won");
 }
 
 /// Runs the worlds with resting names, and expects a token that does not grow.

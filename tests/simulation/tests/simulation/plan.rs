@@ -16,6 +16,9 @@ pub(crate) const MIXED: u64 = 1_000_000;
 /// From this seed on names rest for minutes, and managers have wrong wall clocks.
 pub(crate) const RESTING: u64 = 2_000_000;
 
+/// From this seed on rivals race for a free lock after the faults.
+pub(crate) const RIVALS: u64 = 3_000_000;
+
 /// The kinds of worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -24,6 +27,8 @@ pub(crate) enum Kind {
     Mixed,
     /// `resting.rs` runs these worlds.
     Resting,
+    /// Managers have the default node timeout. `rivals.rs` runs these worlds.
+    Rivals,
 }
 
 /// The settings of a world.
@@ -65,12 +70,20 @@ impl Plan {
                 loss: 0.0,
                 ..plan
             },
-            RESTING.. => Self {
+            RESTING..RIVALS => Self {
                 kind: Kind::Resting,
                 amnesia: false,
                 managers: 4,
                 rounds: 6,
                 round: millis(800),
+                ..plan
+            },
+            RIVALS.. => Self {
+                kind: Kind::Rivals,
+                nodes: [1, 3, 3, 5, 5][plan.rng(1).random_range(0..5)],
+                managers: plan.rng(2).random_range(2..=8),
+                round: millis(800),
+                ttl: millis(4_000),
                 ..plan
             },
         }

@@ -10,10 +10,10 @@ use rand::rngs::StdRng;
 use redlock::{Builder, Redlock, SimNetwork, SimNode};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::faults::{Fleet, faults};
+use crate::faults::faults;
 use crate::plan::{Plan, millis};
 use crate::record::{Record, Report};
-use crate::world::{manager, nodes, rest, run_with};
+use crate::world::{fleet_and_managers, rest, run_with};
 
 /// The keys of each name, as the record takes them.
 const SLOTS: [&[&str]; 3] = [&["slot:0"], &["slot:1"], &["slot:2"]];
@@ -64,16 +64,7 @@ async fn fill(record: &Record, managers: &[(Redlock, Duration)]) {
 }
 
 async fn world(plan: &Plan, record: &Record) {
-    let mut fleet = Fleet {
-        nodes: nodes(plan),
-        links: Vec::new(),
-    };
-    let mut managers = Vec::new();
-    for number in 0..plan.managers {
-        let (redlock, links, ttl) = manager(plan, &fleet.nodes, number as u64);
-        fleet.links.push(links);
-        managers.push((redlock, ttl));
-    }
+    let (fleet, managers) = fleet_and_managers(plan).await;
     let end = Instant::now() + plan.round;
     let clients = managers.iter().zip(0..).flat_map(|((redlock, _), number)| {
         (0..TASKS).map(move |task| {

@@ -12,7 +12,7 @@ use crate::client::Client;
 use crate::faults::{Fleet, faults};
 use crate::plan::{DRIFT, Kind, Plan, millis};
 use crate::record::{Record, Report};
-use crate::{mixed, resting};
+use crate::{mixed, resting, rivals};
 
 /// One world in this many ends with a rush of readers.
 const RUSHES: u64 = 4;
@@ -29,6 +29,7 @@ pub(crate) fn run(plan: &Plan) -> Report {
         Kind::Usual => run_with(plan, world),
         Kind::Mixed => run_with(plan, mixed::world),
         Kind::Resting => run_with(plan, resting::world),
+        Kind::Rivals => run_with(plan, rivals::world),
     }
 }
 
@@ -50,6 +51,24 @@ pub(crate) fn run_with(plan: &Plan, world: impl AsyncFnOnce(&Plan, &Record)) -> 
 }
 
 async fn world(plan: &Plan, record: &Record) {
+    let (fleet, managers) = fleet_and_managers(plan).await;
+    for round in 0..plan.rounds {
+        record.note(format!("round {round}"));
+        work(plan, record, &fleet, &managers, round).await;
+        rest(plan, record, &fleet, &managers).await;
+    }
+    if plan.seed.is_multiple_of(RUSHES) {
+        rush(plan, record, &managers).await;
+        rest(plan, record, &fleet, &managers).await;
+    }
+    for node in &fleet.nodes {
+        record.count(node.counts());
+        record.note(format!("{:?}", node.counts()));
+    }
+}
+
+/// Returns the nodes of `plan`, and its managers with their ttls.
+pub(crate) async fn fleet_and_managers(plan: &Plan) -> (Fleet, Vec<(Redlock, Duration)>) {
     let mut fleet = Fleet {
         nodes: nodes(plan),
         links: Vec::new(),
@@ -64,19 +83,7 @@ async fn world(plan: &Plan, record: &Record) {
             sleep(millis(7)).await;
         }
     }
-    for round in 0..plan.rounds {
-        record.note(format!("round {round}"));
-        work(plan, record, &fleet, &managers, round).await;
-        rest(plan, record, &fleet, &managers).await;
-    }
-    if plan.seed.is_multiple_of(RUSHES) {
-        rush(plan, record, &managers).await;
-        rest(plan, record, &fleet, &managers).await;
-    }
-    for node in &fleet.nodes {
-        record.count(node.counts());
-        record.note(format!("{:?}", node.counts()));
-    }
+    (fleet, managers)
 }
 
 pub(crate) fn nodes(plan: &Plan) -> Vec<SimNode> {
@@ -102,10 +109,13 @@ pub(crate) fn manager(
     let builder = handles
         .into_iter()
         .fold(Redlock::builder(), redlock::Builder::node);
+    let builder = match plan.kind {
+        Kind::Rivals => builder,
+        _ => builder.node_timeout(plan.node_timeout),
+    };
     let builder = builder
         .ttl(ttl)
         .max_ttl(max_ttl)
-        .node_timeout(plan.node_timeout)
         .drift_factor(DRIFT)
         .restart_guard(plan.restart_guard)
         .owner(format!("manager-{number}"))
@@ -114,7 +124,8 @@ pub(crate) fn manager(
     (builder.build().unwrap(), links, ttl)
 }
 
-async fn work(
+/// Lets the managers use locks under faults, for one round.
+pub(crate) async fn work(
     plan: &Plan,
     record: &Record,
     fleet: &Fleet,

@@ -106,7 +106,7 @@ pub(crate) struct Run {
     /// Lease time: how long the lock remains if redlock is killed.
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
     pub(crate) ttl: Duration,
-    /// How long to wait for the lock: a time, 0 for one attempt, or forever. Default: about 16s,
+    /// How long to wait for the lock: a time, 0 for no wait, or forever. Default: about 16s,
     /// which outlasts the quarantine of restarted nodes.
     #[arg(long, value_parser = wait, value_name = "TIME")]
     pub(crate) wait: Option<Wait>,

@@ -6,7 +6,8 @@ use redlock::{Cause, LockError};
 use testkit::{Proxy, RedisCluster, RedisServer, Sentinel, eventually, eventually_within};
 use tokio::process::Child;
 
-use crate::support::cli::{Notes, ended, stdout};
+use crate::support::cli::{Notes, assert_status, ended, output, stdout};
+use crate::support::sentinels::{three_sentinels_of, url_of};
 use crate::support::topologies::{fail_over, primary_and_replica, until_replication_shows};
 use crate::support::users::{user, with_url};
 use crate::support::{SECOND, command, unguarded, warm_up};
@@ -62,6 +63,19 @@ async fn a_waiting_run_survives_a_sentinel_failover_and_gets_the_lock() {
     standby.until_it_says("waiting for lock nodes").await;
     fail_over(&sentinel, &replica).await;
     standby.takes_over(&replica).await;
+}
+
+/// Without a majority of its Sentinels, the client needs a second to connect.
+#[tokio::test]
+async fn a_short_wait_leaves_time_to_connect_while_one_of_two_sentinels_is_dead() {
+    let primary = RedisServer::start().await.unwrap();
+    let [alive, dead, _] = three_sentinels_of(&primary).await;
+    let url = url_of([&alive, &dead]);
+    dead.kill().await.unwrap();
+    for wait in ["0", "500ms"] {
+        let run = with_url(&url, &["run", "job", "--wait", wait, "--", "true"]);
+        assert_status(&output(run).await, 0);
+    }
 }
 
 /// The first shard has the slot of `job`, and is the first host of the URL.

@@ -11,7 +11,7 @@ const ALLOWED_GUARDS: &str = "expected max-ttl, off or whole seconds from 1 to 8
 /// How long to wait for a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wait {
-    /// One attempt.
+    /// No wait for a holder, as with `try_lock`.
     Once,
     /// This long.
     For(Duration),

@@ -16,6 +16,9 @@ use crate::run::target::Target;
 
 /// A longer wait for the lock is explained. Its cause is checked this often.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(1);
+/// The time that the library gives a `try_lock` to connect. A request that waits gets only the rest
+/// of its wait.
+const CONNECTING: Duration = Duration::from_secs(2);
 
 /// The cause of a wait.
 #[derive(PartialEq)]
@@ -41,7 +44,12 @@ pub(crate) async fn acquire(
             }
             None => target.lock(redlock),
             Some(Wait::Once) => target.try_lock(redlock),
-            Some(Wait::For(wait)) => target.lock(redlock).wait(wait),
+            Some(Wait::For(wait)) => {
+                if wait < CONNECTING {
+                    connect(redlock).await;
+                }
+                target.lock(redlock).wait(wait)
+            }
             Some(Wait::Forever) => target.lock(redlock).wait(None),
         };
         match with_limits(request, options).await {
@@ -61,6 +69,19 @@ pub(crate) async fn acquire(
         guard.renew_fast();
     }
     Ok(guard)
+}
+
+/// Waits until a quorum of nodes is connected, or until so many have failed that none can be.
+async fn connect(redlock: &Redlock) {
+    let failing = async {
+        while redlock.votes().has_quorum() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        _ = redlock.ready(CONNECTING) => {}
+        () = failing => {}
+    }
 }
 
 /// Converts `error`. Of several names, the message then has the first held one, and the JSON has
@@ -166,8 +187,8 @@ async fn acquire_unless_held(
 ) -> Result<Option<Guard>, Failure> {
     let limit = match options.wait {
         None => Duration::from_secs(15),
-        // Retry for a second even with `--wait 0`. Clients that ask at the same moment can split
-        // the nodes so that none has a quorum, and a retry soon finds a winner.
+        // Retry for a second even with `--wait 0`, because the job runs on no host if all of them
+        // give up after a tie.
         Some(Wait::Once) => Duration::from_secs(1),
         Some(Wait::For(wait)) => wait.max(Duration::from_secs(1)),
         Some(Wait::Forever) => Duration::MAX,

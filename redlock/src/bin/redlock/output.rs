@@ -13,6 +13,10 @@ use serde_json::{Map, Value, json};
 use crate::options::flag_value;
 use crate::status::{CONTENDED, LOST, NOT_FOUND, NOT_STARTABLE, SYSTEM, UNAVAILABLE, USAGE};
 
+/// The advice for a command that was written for a shell, or for the `-c` of `flock`.
+pub(crate) const NO_SHELL: &str = "`redlock run` starts no shell. To run a line of shell code, \
+    write `redlock run NAME -- sh -c 'first && second'`";
+
 /// Prints results and messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Output {
@@ -211,17 +215,20 @@ impl Failure {
 
     /// The command could not be started.
     pub(crate) fn not_started(program: &str, error: &io::Error) -> Self {
-        if error.kind() == io::ErrorKind::NotFound {
-            return Self::new(
-                NOT_FOUND,
-                "not_found",
-                format!("`{program}`: command not found"),
-            );
+        use io::ErrorKind::{InvalidFilename, NotFound};
+        let hint = if matches!(error.kind(), NotFound | InvalidFilename) && needs_shell(program) {
+            format!("; {NO_SHELL}")
+        } else {
+            String::new()
+        };
+        if error.kind() == NotFound {
+            let message = format!("`{program}`: command not found{hint}");
+            return Self::new(NOT_FOUND, "not_found", message);
         }
         Self::new(
             NOT_STARTABLE,
             "not_startable",
-            format!("`{program}` cannot be started: {error}"),
+            format!("`{program}` cannot be started: {error}{hint}"),
         )
     }
 
@@ -245,6 +252,12 @@ impl Failure {
     pub(crate) fn with_nodes(self, nodes: &[NodeFailure]) -> Self {
         self.with("nodes", nodes.iter().map(node_failure).collect())
     }
+}
+
+/// Whether `program` looks like shell code, or like the option that introduces it.
+fn needs_shell(program: &str) -> bool {
+    let is_syntax = |letter: char| letter.is_whitespace() || ";&|<>$=*~".contains(letter);
+    matches!(program, "-c" | "--command" | "cd") || program.contains(is_syntax)
 }
 
 impl From<LockError> for Failure {

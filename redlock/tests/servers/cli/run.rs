@@ -299,7 +299,11 @@ async fn run_exits_with_76_when_the_job_finishes_after_its_lock_was_taken_away()
 async fn run_exits_with_127_or_126_when_the_job_cannot_be_started() {
     let servers = RedisServer::fleet(1).await.unwrap();
     for (program, status, reason) in [
-        ("redlock-no-such-command", 127, "not found"),
+        ("redlock-no-such-command", 127, "not found\n"),
+        ("true && true", 127, "sh -c"),
+        ("NAME=value", 127, "no shell"),
+        ("-c", 127, "no shell"),
+        (&"true; ".repeat(50), 126, "no shell"),
         ("/dev/null", 126, "cannot be started"),
     ] {
         let output = output(redlock(&servers, &["run", "-r", "job", "--", program])).await;

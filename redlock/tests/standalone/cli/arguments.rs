@@ -163,6 +163,8 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
             NODES,
             &["redlock:fence:x", "fencing tokens"],
         ),
+        (&["run", "x", "-c", "a && b"], NODES, &["no shell", "sh -c"]),
+        (&["run", "x", "--command", "a"], NODES, &["no shell"]),
         (&["run", "-r", "x"], NODES, &["COMMAND"]),
         (&["run", "--", "true"], NODES, &["--resource"]),
         (&["walk"], NODES, &["walk"]),

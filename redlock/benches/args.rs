@@ -70,6 +70,8 @@ pub(crate) enum Workload {
     DistantNodes,
     /// 4 processes of one task on one key
     Handover,
+    /// Clients in different regions that ask for one key at the same moment
+    Rivals,
     /// 1,000 readers of one key
     Readers,
     /// 64 tasks on 8 slots

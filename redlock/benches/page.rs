@@ -4,8 +4,8 @@ use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 
 use crate::contender::Kind;
 use crate::workload::measures::{
-    ACQUIRE_P50, ACQUIRE_P99, BUSY, CORES, LEFT, LEFT_FOR, LOST, MEMORY, RATE, SCOPE, SERVED,
-    WAIT_MAX, WAIT_P99,
+    ACQUIRE_P50, ACQUIRE_P99, BUSY, CORES, FIRST_GRANT_P50, FIRST_GRANT_P99, LEFT, LEFT_FOR, LOST,
+    MEMORY, RATE, SCOPE, SERVED, WAIT_MAX, WAIT_P99,
 };
 
 const REDLOCK: Column = column(Kind::Redlock);
@@ -19,7 +19,7 @@ const COLUMNS: &[Column] = &[
 ];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 7] = [
+const TABLES: [(&str, &[Row]); 8] = [
     ("locks a second, by 64 tasks with their own names", &[
         Row::new("one node", "throughput: 1 node", RATE),
         Row::new("three nodes", "throughput: 3 nodes", RATE),
@@ -47,6 +47,12 @@ const TABLES: [(&str, &[Row]); 7] = [
         Row::new("the same without work", "contended-tasks: no work", RATE).and(WAIT_P99),
         Row::new("16 tasks in four processes", "contended-processes: 1 ms of work", RATE).and(WAIT_P99),
         Row::new("four processes of one task, 1 ms away (the longest wait)", "handover: 1 ms away", RATE).and(WAIT_MAX),
+    ]),
+    ("round trips until the first rival has the lock", &[
+        Row::new("three rivals, in the median", "rivals: three rivals", FIRST_GRANT_P50),
+        Row::new("three rivals, at p99", "rivals: three rivals", FIRST_GRANT_P99),
+        Row::new("two rivals and a dead node, in the median", "rivals: two rivals, one node down", FIRST_GRANT_P50),
+        Row::new("two rivals and a dead node, at p99", "rivals: two rivals, one node down", FIRST_GRANT_P99),
     ]),
     ("many holders", &[
         Row::new("one process holds 100,000 leases: the leases that are lost", "many-leases: held", LOST),

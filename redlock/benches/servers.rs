@@ -62,10 +62,20 @@ impl Servers {
     /// Puts a network with latency before the nodes.
     pub(crate) async fn at_distance(&self, round_trip: RangeInclusive<Duration>) -> Network {
         let (least, most) = round_trip.into_inner();
+        self.behind_proxies(Mode::RoundTrip { least, most }).await
+    }
+
+    /// The same for clients that compete. A request arrives after half of the `round_trip`, which
+    /// decides who is first on a node.
+    pub(crate) async fn in_other_regions(&self, round_trip: Duration) -> Network {
+        self.behind_proxies(Mode::Delay(round_trip / 2)).await
+    }
+
+    async fn behind_proxies(&self, mode: Mode) -> Network {
         let mut proxies = Vec::new();
         for server in &self.servers {
             let proxy = Proxy::start(server.addr()).await;
-            proxy.set(Mode::RoundTrip { least, most });
+            proxy.set(mode);
             proxies.push(proxy);
         }
         Network(proxies)
@@ -162,6 +172,11 @@ impl Network {
     pub(crate) fn urls(&self) -> Vec<String> {
         let url = |proxy: &Proxy| format!("redis://{}", proxy.addr());
         self.0.iter().map(url).collect()
+    }
+
+    /// Closes the way to the nodes from number `first` on, so that they seem to be down.
+    pub(crate) fn close_from(&mut self, first: usize) {
+        self.0.truncate(first);
     }
 }
 

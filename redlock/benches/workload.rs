@@ -19,6 +19,7 @@ pub(crate) mod measures;
 mod processes;
 mod readers;
 mod recovery;
+mod rivals;
 mod scoped_lock;
 mod slots;
 mod tasks;
@@ -64,6 +65,7 @@ pub(crate) async fn run(
         Workload::ManyLeases => many_leases::run(bench, report).await,
         Workload::DistantNodes => distant_nodes::run(bench, report).await,
         Workload::Handover => handover::run(bench, report).await,
+        Workload::Rivals => rivals::run(bench, report).await,
         Workload::Readers => readers::run(bench, report).await,
         Workload::Slots => slots::run(bench, report).await,
         Workload::ScopedLock => scoped_lock::run(bench, report).await,

@@ -26,6 +26,9 @@ pub(crate) const LEFT_FOR: Measure = Measure::new("left for", Unit::Seconds);
 pub(crate) const WAIT_P50: Measure = Measure::new("wait p50", Unit::Seconds);
 pub(crate) const WAIT_P99: Measure = Measure::new("wait p99", Unit::Seconds);
 pub(crate) const WAIT_MAX: Measure = Measure::new("wait max", Unit::Seconds);
+/// The round trips until the first of several rivals has a free lock.
+pub(crate) const FIRST_GRANT_P50: Measure = Measure::new("round trips p50", Unit::Number);
+pub(crate) const FIRST_GRANT_P99: Measure = Measure::new("round trips p99", Unit::Number);
 /// The share of the time in which a task held the lock and worked.
 pub(crate) const BUSY: Measure = Measure::new("busy", Unit::Share);
 /// The locks of the task that got the fewest, relative to the mean.

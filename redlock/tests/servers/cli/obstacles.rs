@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use testkit::{RedisCluster, RedisServer, Sentinel};
 
-use crate::support::cli::{assert_status, manager, output, redlock, stderr, stdout};
+use crate::support::cli::{assert_status, manager, output, redlock, script, stderr, stdout};
 use crate::support::secrets::ENDS;
 use crate::support::users::{against, user};
 use crate::support::{command, lock_keys};
@@ -172,4 +172,17 @@ async fn preflight_detects_duplicate_servers_even_without_the_info_permission() 
         let twice = stdout(&against(&urls.join(","), &["preflight"]).await);
         assert!(twice.contains("the same server as"), "{twice}");
     }
+}
+
+/// With a node down, a waiting request is lost at the first rejection, which shows no quorum.
+#[tokio::test]
+async fn a_run_whose_wait_is_over_names_the_holder_although_a_node_is_down() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    servers[2].kill().await.unwrap();
+    let request = manager(&servers).lock("job").owner("the leader");
+    let _guard = request.await.unwrap();
+    let output = output(script(&servers, &["--wait", "100ms"], "true")).await;
+    assert_status(&output, 75);
+    let message = stderr(&output);
+    assert!(message.contains("is held by the leader"), "{message}");
 }

@@ -16,9 +16,6 @@ use crate::run::target::Target;
 
 /// A longer wait for the lock is explained. Its cause is checked this often.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(1);
-/// The time that the library gives a `try_lock` to connect. A request that waits gets only the rest
-/// of its wait.
-const CONNECTING: Duration = Duration::from_secs(2);
 
 /// The cause of a wait.
 #[derive(PartialEq)]
@@ -38,21 +35,16 @@ pub(crate) async fn acquire(
     output: Output,
 ) -> Result<Option<Guard>, Failure> {
     let acquiring = async {
-        let request = match options.wait {
+        let acquired = match options.wait {
             _ if options.if_held == IfHeld::Skip => {
                 return acquire_unless_held(redlock, target, options, output).await;
             }
-            None => target.lock(redlock),
-            Some(Wait::Once) => target.try_lock(redlock),
-            Some(Wait::For(wait)) => {
-                if wait < CONNECTING {
-                    connect(redlock).await;
-                }
-                target.lock(redlock).wait(wait)
-            }
-            Some(Wait::Forever) => target.lock(redlock).wait(None),
+            None => with_limits(target.lock(redlock), options).await,
+            Some(Wait::Once) => with_limits(target.try_lock(redlock), options).await,
+            Some(Wait::For(wait)) => acquire_within(wait, redlock, target, options).await,
+            Some(Wait::Forever) => with_limits(target.lock(redlock).wait(None), options).await,
         };
-        match with_limits(request, options).await {
+        match acquired {
             Ok(guard) => Ok(Some(guard)),
             Err(error) => Err(failure(redlock, target, error).await),
         }
@@ -71,17 +63,33 @@ pub(crate) async fn acquire(
     Ok(guard)
 }
 
-/// Waits until a quorum of nodes is connected, or until so many have failed that none can be.
-async fn connect(redlock: &Redlock) {
-    let failing = async {
-        while redlock.votes().has_quorum() {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::select! {
-        _ = redlock.ready(CONNECTING) => {}
-        () = failing => {}
+/// Waits for the lock. If the time runs out without a known holder, ends with a `try_lock`, which
+/// has its own time for connecting and for ties. So a short wait never fails where `--wait 0` would
+/// succeed.
+async fn acquire_within(
+    wait: Duration,
+    redlock: &Redlock,
+    target: &Target<'_>,
+    options: &Run,
+) -> Result<Guard, LockError> {
+    let started = Instant::now();
+    let mut acquired = with_limits(target.lock(redlock).wait(wait), options).await;
+    if let Err(LockError::TimedOut { last, waited, .. }) = &mut acquired
+        && !matches!(
+            **last,
+            LockError::Contended {
+                holder: Some(_),
+                ..
+            }
+        )
+    {
+        **last = match with_limits(target.try_lock(redlock), options).await {
+            Ok(guard) => return Ok(guard),
+            Err(error) => error,
+        };
+        *waited = started.elapsed();
     }
+    acquired
 }
 
 /// Converts `error`. Of several names, the message then has the first held one, and the JSON has

@@ -31,7 +31,7 @@ pub enum LockError {
         resource: String,
         /// The rest of the holder's lease, or `max_ttl` if the key never expires. It is an upper
         /// bound if the holder releases, and says nothing if the holder renews. If several clients
-        /// have kept each other from the lock, it is a random pause of at most a second.
+        /// have blocked each other, it is a random pause of at most a second.
         retry_after: Duration,
         /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client
         /// has set it. `None` if no client is known to hold a quorum of nodes, for example because
@@ -48,7 +48,7 @@ pub enum LockError {
         /// Whether the holder is a lease of the same manager.
         #[doc(hidden)]
         is_own: bool,
-        /// Whether attempts of other clients have refused this one, and no lease.
+        /// Whether the request lost to competing attempts rather than to a holder.
         #[doc(hidden)]
         is_tie: bool,
     },
@@ -204,8 +204,9 @@ pub enum LossReason {
 }
 
 impl LockError {
-    /// Whether another client holds the lock, or held it until the time to wait was over. Otherwise
-    /// the nodes or the request are the reason.
+    /// Whether another client holds the lock, or held it until the time to wait was over. Clients
+    /// that keep blocking each other count too. Otherwise the nodes or the request are the
+    /// reason.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -221,7 +222,8 @@ impl LockError {
     }
 
     /// Returns when the lock is free if its holder neither renews nor releases, or when restarted
-    /// nodes vote again. `None` if the time is unknown, or if the request can never succeed.
+    /// nodes vote again. After repeated ties between clients, it is a short random pause. `None` if
+    /// the time is unknown, or if the request can never succeed.
     pub fn retry_after(&self) -> Option<Duration> {
         match self.reason() {
             Self::Contended { retry_after, .. } => Some(*retry_after),
@@ -336,8 +338,7 @@ fn held(
 
 fn tied(retry_after: Duration) -> String {
     format!(
-        "is wanted by several clients at once, and none of them had a quorum of nodes; try again \
-         in {}",
+        "was requested by several clients at once, and none reached a quorum; try again in {}",
         shown(retry_after)
     )
 }

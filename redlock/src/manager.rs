@@ -101,7 +101,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.request(Wanted::All(resource.into()), Patience::Once)
+        self.request(Wanted::All(resource.into()), Patience::Try)
     }
 
     /// Requests a shared lock: many readers hold it together, or one writer holds it with

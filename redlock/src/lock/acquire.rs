@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::attempt::{Acquisition, Plan};
 use super::guard::Guard;
 use super::terms::{Patience, Terms};
-use super::trying::{Refused, retry_ties};
+use super::trying::{Tried, retry_ties};
 use super::waiting::wait_for_one;
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -24,10 +24,11 @@ pub(super) async fn acquire(
     let keys = resource.keys(&shared.prefix)?;
     let choice = Acquisition::new(shared, label, &keys, terms);
     match terms.patience {
-        Patience::Once => match choice.once(Plan::ONCE).await {
+        Patience::Once => choice.once(Plan::ONCE).await.map_err(|it| it.error),
+        Patience::Try => match choice.once(Plan::ONCE).await {
             Ok(guard) => Ok(guard),
             // Box the retries, so that they do not enlarge the future of every request.
-            Err(failure) => Box::pin(retry_ties(vec![Refused { choice, failure }])).await,
+            Err(failure) => Box::pin(retry_ties(vec![Tried { choice, failure }])).await,
         },
         Patience::Wait(wait) => wait_for_one(slice::from_ref(&choice), label, start, wait).await,
     }

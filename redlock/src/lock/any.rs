@@ -11,7 +11,7 @@ use super::attempt::{Acquisition, Plan};
 use super::errors::{holds_data, timed_out};
 use super::guard::Guard;
 use super::terms::{Patience, Terms};
-use super::trying::{Refused, error_of, retry_ties};
+use super::trying::{Tried, error_of, retry_ties};
 use super::waiting::wait_for_one;
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -40,13 +40,14 @@ pub(super) async fn acquire(
         .map(|it| Acquisition::new(shared, &it.label, &it.keys, terms))
         .collect();
     match terms.patience {
-        Patience::Once => match try_each(&choices).await {
+        Patience::Once => try_each(&choices).await.map_err(error_of),
+        Patience::Try => match try_each(&choices).await {
             Ok(guard) => Ok(guard),
-            Err(refused) => retry_ties(refused).await,
+            Err(tried) => retry_ties(tried).await,
         },
         Patience::Wait(Some(wait)) if wait.is_zero() => {
             let tried = try_each(&choices).await;
-            tried.map_err(|refused| timed_out(shared, label, start, error_of(refused)))
+            tried.map_err(|tried| timed_out(shared, label, start, error_of(tried)))
         }
         Patience::Wait(wait) => wait_for_one(&choices, label, start, wait).await,
     }
@@ -54,19 +55,19 @@ pub(super) async fn acquire(
 
 /// Makes one attempt for each name, until one succeeds. Stops at a failure that concerns all names,
 /// and returns only that one.
-async fn try_each<'a>(choices: &[Acquisition<'a>]) -> Result<Guard, Vec<Refused<'a>>> {
-    let mut refused = Vec::new();
+async fn try_each<'a>(choices: &[Acquisition<'a>]) -> Result<Guard, Vec<Tried<'a>>> {
+    let mut tried = Vec::new();
     for &choice in choices {
         let failure = match choice.once(Plan::ONCE).await {
             Ok(guard) => return Ok(guard),
             Err(failure) => failure,
         };
         if !concerns_one_name(&failure.error, &choice.shared.nodes) {
-            return Err(vec![Refused { choice, failure }]);
+            return Err(vec![Tried { choice, failure }]);
         }
-        refused.push(Refused { choice, failure });
+        tried.push(Tried { choice, failure });
     }
-    Err(refused)
+    Err(tried)
 }
 
 /// Whether an attempt for another name may succeed after `error`.

@@ -43,6 +43,8 @@ pub(super) struct Plan {
     pub(super) tokens: u32,
     /// The rest of the caller's time, if that has an end.
     pub(super) left: Option<Duration>,
+    /// How much longer the round may take while connections come up.
+    connecting: Duration,
     /// Whether other processes want the lock.
     pub(super) is_contended: bool,
     /// Whether the caller does not wait, and so gets the error of this attempt unless it is a tie.
@@ -54,13 +56,14 @@ impl Plan {
     pub(super) const ONCE: Self = Self {
         tokens: 1,
         left: None,
+        connecting: CONNECTING,
         is_contended: false,
         is_only: true,
     };
 
     /// A retry of such a request. A quorum has just responded, so it gives no time to connect.
     pub(super) const AFTER_TIE: Self = Self {
-        left: Some(Duration::ZERO),
+        connecting: Duration::ZERO,
         ..Self::ONCE
     };
 
@@ -76,6 +79,7 @@ impl Plan {
         Self {
             tokens: TokenRange::size(has_followers && can_hand_over),
             left,
+            connecting: left.unwrap_or(CONNECTING),
             is_contended,
             is_only: false,
         }
@@ -83,7 +87,7 @@ impl Plan {
 
     /// Returns how much longer a round for a lease of `ttl` may take while connections come up.
     fn extra(self, ttl: Duration) -> Duration {
-        self.left.unwrap_or(CONNECTING).min(ttl)
+        self.connecting.min(ttl)
     }
 }
 
@@ -216,8 +220,9 @@ impl Attempt<'_> {
         let limit = nodes.limits.round(ttl);
         let extra = plan.extra(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
-        let claim = &self.claim;
-        let tie = |verdict: &Verdict| Tie::of(claim, verdict, nodes);
+        let (claim, start) = (&self.claim, self.start);
+        let tie =
+            |verdict: &Verdict| Tie::of(claim, nodes.clock.now().since(start), verdict, nodes);
         let may_last = verdict.lasting() > 0 || verdict.has_some_data();
         // If the caller gets no retry, detect a mixed defeat: neither the rejections alone nor the
         // node failures alone rule out a quorum. Of three nodes, for example, one has rejected the

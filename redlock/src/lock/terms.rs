@@ -19,8 +19,10 @@ pub(super) struct Terms {
 /// How long a request tries.
 #[derive(Clone, Copy)]
 pub(crate) enum Patience {
-    /// One attempt, and a few more after a tie.
+    /// One attempt, whatever its outcome.
     Once,
+    /// One attempt, and a few more after a tie.
+    Try,
     /// Retries for this long; `None` retries forever.
     Wait(Option<Duration>),
 }

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use tokio::time::{sleep, timeout};
+
 use super::attempt::{Acquisition, Failure, Plan};
 use super::errors::most_telling;
 use super::guard::Guard;
@@ -16,41 +18,39 @@ const RETRIES: u32 = 4;
 const RETRY_TIME: Duration = Duration::from_secs(2);
 
 /// A choice, and why its last attempt failed.
-pub(super) struct Refused<'a> {
+pub(super) struct Tried<'a> {
     pub(super) choice: Acquisition<'a>,
     pub(super) failure: Failure,
 }
 
-/// Retries those of `refused` that ended in a tie, one after another. There is at least one.
-pub(super) async fn retry_ties(mut refused: Vec<Refused<'_>>) -> Result<Guard, LockError> {
-    let nodes = &refused[0].choice.shared.nodes;
-    let until = nodes.clock.now().after(RETRY_TIME);
-    for earlier_ties in 0..RETRIES {
-        let tied = refused
-            .iter_mut()
-            .find_map(|it| Some((it.failure.rejection.tie.take()?, it)));
-        let Some((tie, Refused { choice, failure })) = tied else {
-            break;
-        };
-        let pause = tie.pause(earlier_ties, &nodes.rng);
-        if nodes.clock.now().after(pause + tie.round_trip) > until || planted("ties-not-retried") {
-            break;
-        }
-        tracing::debug!(?pause, "retrying after a tie");
-        tokio::time::sleep(pause).await;
-        *failure = match choice.once(Plan::AFTER_TIE).await {
-            Ok(guard) => return Ok(guard),
-            Err(failure) => failure,
-        };
-        if !choice.note_new_rival(failure, &tie) {
-            // The same values refuse again, so a client holds the lock or is still trying.
-            failure.rejection.tie = None;
-        }
+/// Retries those of `tried` that ended in a tie, one after another. `tried` must not be empty.
+pub(super) async fn retry_ties(mut tried: Vec<Tried<'_>>) -> Result<Guard, LockError> {
+    if !planted("ties-not-retried")
+        && let Ok(Some(guard)) = timeout(RETRY_TIME, retry(&mut tried)).await
+    {
+        return Ok(guard);
     }
-    Err(error_of(refused))
+    Err(error_of(tried))
 }
 
-/// Returns the error of a request all of whose choices were `refused`.
-pub(super) fn error_of(refused: Vec<Refused<'_>>) -> LockError {
-    most_telling(refused.into_iter().map(|it| it.failure.error).collect())
+async fn retry(tried: &mut [Tried<'_>]) -> Option<Guard> {
+    for earlier_ties in 0..RETRIES {
+        let (tie, Tried { choice, failure }) = tried
+            .iter_mut()
+            .find_map(|it| Some((it.failure.rejection.tie.take()?, it)))?;
+        let pause = tie.pause(earlier_ties, &choice.shared.nodes.rng);
+        tracing::debug!(?pause, "retrying after a tie");
+        sleep(pause).await;
+        *failure = match choice.once(Plan::AFTER_TIE).await {
+            Ok(guard) => return Some(guard),
+            Err(failure) => failure,
+        };
+        choice.compare_ties(failure, &tie);
+    }
+    None
+}
+
+/// Returns the error of a request that has `tried` its choices in vain.
+pub(super) fn error_of(tried: Vec<Tried<'_>>) -> LockError {
+    most_telling(tried.into_iter().map(|it| it.failure.error).collect())
 }

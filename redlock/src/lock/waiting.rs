@@ -70,7 +70,7 @@ struct WaitingTask<'a> {
     choices: &'a [Acquisition<'a>],
     /// The marks that keep new readers out, by the number of their choice.
     marks: BTreeMap<usize, Mark<'a>>,
-    /// The latest tie of each choice, by its number.
+    /// The ties in which the last attempts ended, by the number of their choice.
     ties: BTreeMap<usize, Tie>,
     tickets: Tickets<'a>,
     last_error: Option<LockError>,
@@ -107,10 +107,12 @@ impl WaitingTask<'_> {
     /// Notes a failed attempt for the choice with this number. Returns its error if no retry can
     /// succeed.
     fn failed(&mut self, number: usize, mut failure: Failure) -> Result<(), LockError> {
-        if let Some(tie) = failure.rejection.tie.clone()
-            && let Some(earlier) = self.ties.insert(number, tie)
-        {
-            self.choices[number].note_new_rival(&mut failure, &earlier);
+        let earlier = match &failure.rejection.tie {
+            Some(tie) => self.ties.insert(number, tie.clone()),
+            None => self.ties.remove(&number),
+        };
+        if let Some(earlier) = earlier {
+            self.choices[number].compare_ties(&mut failure, &earlier);
         }
         tracing::debug!(error = %failure.error, "attempt failed");
         if failure.by_readers {

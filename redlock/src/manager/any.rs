@@ -44,7 +44,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        self.request(any(names), Patience::Once)
+        self.request(any(names), Patience::Try)
     }
 }
 

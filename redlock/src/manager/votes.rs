@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use super::Redlock;
 use super::inspect::{NodeInspection, NodeState};
 use crate::error::{Cause, LockError};
+use crate::lock::{Patience, Wanted};
 use crate::protocol::quorum::quorum;
 
 /// Whether each node votes on new locks.
@@ -107,10 +108,10 @@ impl Redlock {
     /// show them within `limit`.
     pub async fn try_votes(&self, name: &str, limit: Duration) -> Option<Votes> {
         let mut votes = self.votes();
-        let (inspection, lock) = tokio::join!(
-            timeout(limit, self.inspect(name)),
-            timeout(limit, self.try_lock(name))
-        );
+        // Do not retry a tie, which could outlast `limit`. Its responses show the votes too.
+        let request = self.request(Wanted::All(name.into()), Patience::Once);
+        let (inspection, lock) =
+            tokio::join!(timeout(limit, self.inspect(name)), timeout(limit, request));
         let error = lock.ok()?.err();
         let Ok(inspection) = inspection else {
             // The inspection has timed out on a node that is still connecting, so the vote of each

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::pauses::poll_interval;
 use crate::clock::Moment;
+use crate::failpoint::planted;
 use crate::rng::Rng;
 use crate::round::tie::Tie;
 
@@ -71,6 +72,9 @@ impl Backoff {
         rng: &Rng,
     ) -> Duration {
         if let Some(tie) = rejection.tie {
+            if planted("ties-in-step") {
+                return rng.between(SHORTEST, 3 * SHORTEST);
+            }
             let pause = tie.pause(self.ties, rng);
             *self = Self {
                 ties: self.ties.saturating_add(1),

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use super::Verdict;
 use super::nodes::Nodes;
-use crate::failpoint::planted;
 use crate::node::{Reply, Response};
 use crate::protocol::quorum::{Outcome, on_quorum};
-use crate::protocol::resource::Claim;
+use crate::protocol::resource::{Claim, SHARED, holder};
 use crate::rng::Rng;
 
 /// The shortest pause. Timers count in milliseconds, so shorter pauses would all end together.
@@ -16,34 +15,49 @@ const LONGEST: Duration = Duration::from_secs(1);
 /// The first pause lasts from one round trip to this many.
 const FIRST_SPREAD: u32 = 3;
 
-/// A round in which one node granted the lock, another refused it, and no value has a quorum.
+/// A round in which one node granted the lock, another rejected it, and no value has a quorum.
 ///
 /// A real holder can look the same, if some of the nodes that have its key are down.
 #[derive(Clone)]
 pub(crate) struct Tie {
-    /// The time of the slowest response, without the time to connect.
-    pub(crate) round_trip: Duration,
-    /// The values that the nodes refused with.
+    /// The time of the slowest response, limited so that the first pause fits its bounds.
+    round_trip: Duration,
+    /// How long the attempt kept its keys. That is a whole node timeout if a node hangs.
+    length: Duration,
+    /// The values that blocked the attempt.
     rivals: Vec<Vec<u8>>,
     /// Whether the attempt's own value sorts before those values. Values end in random bytes, so
-    /// comparing them from the end draws lots, with the same result for every rival.
+    /// comparing them from the end draws lots, and two rivals agree on the result.
     goes_first: bool,
 }
 
+/// How many of the values that blocked an attempt are new since the tie before it. Each attempt of
+/// a rival has a new value, while a holder keeps its own.
+pub(crate) enum NewRivals {
+    None,
+    Some,
+    All,
+}
+
 impl Tie {
-    /// Returns the tie that the acquire of `claim` has ended in. `None` for any other outcome, and
-    /// if too few nodes vote for any client to win.
-    pub(crate) fn of(claim: &Claim, verdict: &Verdict, nodes: &Nodes) -> Option<Self> {
+    /// Returns the tie in which the acquire of `claim` has ended after `length`. `None` for any
+    /// other outcome, and if too few nodes vote for any client to win.
+    pub(crate) fn of(
+        claim: &Claim,
+        length: Duration,
+        verdict: &Verdict,
+        nodes: &Nodes,
+    ) -> Option<Self> {
         let grants = verdict.tokens().count();
         let rivals = || verdict.responses.iter().filter_map(rival);
-        let refusals = rivals().count();
+        let rejections = rivals().count();
         let may_still_vote = match verdict.tally.outcome() {
             Outcome::Won => return None,
             Outcome::Lost => nodes.len() - verdict.tally.answered(),
             // The round has timed out, so the missing nodes are silent.
             Outcome::Pending => 0,
         };
-        if grants == 0 || refusals == 0 || grants + refusals + may_still_vote < nodes.quorum() {
+        if grants == 0 || rejections == 0 || grants + rejections + may_still_vote < nodes.quorum() {
             return None;
         }
         if on_quorum(verdict.held().map(|(holder, _)| holder), nodes.len()).is_some() {
@@ -55,29 +69,37 @@ impl Tie {
         let own = claim.value().as_bytes();
         Some(Self {
             round_trip: slowest.clamp(SHORTEST, LONGEST / FIRST_SPREAD),
+            length,
             rivals: rivals().map(<[u8]>::to_vec).collect(),
             goes_first: rivals().all(|value| own.iter().rev().lt(value.iter().rev())),
         })
     }
 
-    /// Whether a value has refused this attempt that did not refuse the `earlier` one. Each attempt
-    /// of a rival has a new value, while a holder keeps its own.
-    pub(crate) fn has_new_rival(&self, earlier: &Self) -> bool {
+    pub(crate) fn new_rivals_since(&self, earlier: &Self) -> NewRivals {
         let is_new = |value| !earlier.rivals.contains(value);
-        self.rivals.iter().any(is_new)
+        if self.rivals.iter().all(is_new) {
+            NewRivals::All
+        } else if self.rivals.iter().any(is_new) {
+            NewRivals::Some
+        } else {
+            NewRivals::None
+        }
     }
 
     /// Returns the pause after this tie, which follows `earlier_ties` others.
     ///
-    /// It lasts at least a round trip, in which the rivals remove their keys, and its upper end
+    /// It begins with a round trip, in which the rivals remove their keys, and its upper end
     /// doubles with each tie. The rival that goes first draws from the lower half of that range,
     /// and the others from the upper half, so they seldom meet again.
     pub(crate) fn pause(&self, earlier_ties: u32, rng: &Rng) -> Duration {
-        if planted("ties-in-step") {
-            return rng.between(SHORTEST, FIRST_SPREAD * SHORTEST);
-        }
         let spread = FIRST_SPREAD.saturating_mul(2_u32.saturating_pow(earlier_ties));
-        let most = self.round_trip.saturating_mul(spread).min(LONGEST);
+        let mut most = self.round_trip.saturating_mul(spread);
+        if earlier_ties > 0 {
+            // While a node hangs, attempts last far longer than a round trip, and each one can
+            // begin during the rival's. Only a pause as long as an attempt breaks that chain.
+            most = most.max(self.length.saturating_mul(2));
+        }
+        let most = most.min(LONGEST);
         let middle = (self.round_trip + most) / 2;
         if self.goes_first {
             rng.between(self.round_trip, middle)
@@ -87,13 +109,19 @@ impl Tie {
     }
 }
 
-/// Returns the value that a node has refused with. A key that never expires is no rival.
+/// Returns the value that has blocked an attempt on a node, or for a list of readers the value of
+/// the last one. A key that never expires is no rival.
 fn rival(response: &Option<Response>) -> Option<&[u8]> {
-    match response {
-        Some(Ok(Reply::Held {
-            value,
-            remaining: Some(_),
-        })) => Some(value),
-        _ => None,
+    let Some(Ok(Reply::Held {
+        value,
+        remaining: Some(_),
+    })) = response
+    else {
+        return None;
+    };
+    if holder(value) == SHARED.as_bytes() {
+        // The list ends with that reader's value and a time, each on its own line.
+        return value.rsplit(|byte| *byte == b'\n').nth(1);
     }
+    Some(value)
 }

@@ -14,7 +14,7 @@ use crate::options::flag_value;
 use crate::status::{CONTENDED, LOST, NOT_FOUND, NOT_STARTABLE, SYSTEM, UNAVAILABLE, USAGE};
 
 /// The advice for a command that was written for a shell, or for the `-c` of `flock`.
-pub(crate) const NO_SHELL: &str = "`redlock run` starts no shell. To run a line of shell code, \
+pub(crate) const NO_SHELL: &str = "`redlock run` does not use a shell. To run a line of shell code, \
     write `redlock run NAME -- sh -c 'first && second'`";
 
 /// Prints results and messages.

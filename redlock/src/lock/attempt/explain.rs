@@ -6,31 +6,36 @@ use crate::node::{Reply, Response};
 use crate::protocol::quorum::{Outcome, on_quorum};
 use crate::protocol::resource::{FULL, SHARED, owner_of};
 use crate::round::Verdict;
-use crate::round::tie::Tie;
+use crate::round::tie::{NewRivals, Tie};
 
 /// The `retry_after` of a tie is as long as the pause after this many earlier ties.
 const TIES_BEFORE_ERROR: u32 = 4;
 
 impl Acquisition<'_> {
-    /// Returns whether `failure` is a tie with a rival that the `earlier` tie did not have. If so,
-    /// the refusals come from other attempts and not from a lease, and the error is changed to say
-    /// that.
-    pub(in crate::lock) fn note_new_rival(&self, failure: &mut Failure, earlier: &Tie) -> bool {
-        let tie = failure.rejection.tie.as_ref();
-        let Some(tie) = tie.filter(|tie| tie.has_new_rival(earlier)) else {
-            return false;
+    /// If `failure` is a tie that follows an `earlier` one, uses the two to tell rivals from a
+    /// holder.
+    pub(in crate::lock) fn compare_ties(&self, failure: &mut Failure, earlier: &Tie) {
+        let Some(tie) = &failure.rejection.tie else {
+            return;
         };
-        failure.error = LockError::Contended {
-            resource: self.name.to_owned(),
-            retry_after: tie.pause(TIES_BEFORE_ERROR, &self.shared.nodes.rng),
-            holder: None,
-            has_several_names: self.keys.len() > 1,
-            is_own: false,
-            is_tie: true,
-            never_expires: false,
-            too_many_readers: false,
-        };
-        true
+        match tie.new_rivals_since(earlier) {
+            // A client holds the lock, or is still trying and will find it free.
+            NewRivals::None => failure.rejection.tie = None,
+            // A holder may be among the rivals, so the error stays as it is.
+            NewRivals::Some => {}
+            NewRivals::All => {
+                failure.error = LockError::Contended {
+                    resource: self.name.to_owned(),
+                    retry_after: tie.pause(TIES_BEFORE_ERROR, &self.shared.nodes.rng),
+                    holder: None,
+                    has_several_names: self.keys.len() > 1,
+                    is_own: false,
+                    is_tie: true,
+                    never_expires: false,
+                    too_many_readers: false,
+                };
+            }
+        }
     }
 }
 

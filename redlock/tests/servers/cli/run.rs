@@ -301,9 +301,9 @@ async fn run_exits_with_127_or_126_when_the_job_cannot_be_started() {
     for (program, status, reason) in [
         ("redlock-no-such-command", 127, "not found\n"),
         ("true && true", 127, "sh -c"),
-        ("NAME=value", 127, "no shell"),
-        ("-c", 127, "no shell"),
-        (&"true; ".repeat(50), 126, "no shell"),
+        ("NAME=value", 127, "not use a shell"),
+        ("-c", 127, "not use a shell"),
+        (&"true; ".repeat(50), 126, "not use a shell"),
         ("/dev/null", 126, "cannot be started"),
     ] {
         let output = output(redlock(&servers, &["run", "-r", "job", "--", program])).await;

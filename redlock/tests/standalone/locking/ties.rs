@@ -53,13 +53,13 @@ impl Node for Contested {
         }
         let mut asked_at = self.asked_at.lock().unwrap();
         asked_at.push(Instant::now());
-        let refusal = Reply::Held {
+        let rejection = Reply::Held {
             value: format!("rival {}", asked_at.len()).into_bytes(),
             remaining: Some(10 * SECOND),
         };
         tokio::spawn(async move {
             sleep(millis(1)).await;
-            responder.send(Ok(refusal));
+            responder.send(Ok(rejection));
         });
     }
 
@@ -68,29 +68,39 @@ impl Node for Contested {
     }
 }
 
-/// A node whose connection never comes up. It keeps its requests, because a dropped one fails.
-#[derive(Debug, Default)]
-struct Connecting(Mutex<Vec<Responder>>);
+/// A node that never responds. It keeps its requests, because a dropped one fails.
+#[derive(Debug)]
+struct Silent {
+    connection: ConnectionState,
+    requests: Mutex<Vec<Responder>>,
+}
 
-impl Node for Connecting {
+impl Node for Silent {
     fn name(&self) -> &str {
-        "connecting"
+        "silent"
     }
 
     fn join(&self, _: &Peers) {}
 
     fn send(&self, _: Request, responder: Responder) {
-        self.0.lock().unwrap().push(responder);
+        self.requests.lock().unwrap().push(responder);
     }
 
     fn status(&self) -> NodeStatus {
         let mut status = NodeStatus::default();
-        status.connection = ConnectionState::Connecting;
+        status.connection = self.connection;
         status
     }
 
     fn is_simulated(&self) -> bool {
         true
+    }
+}
+
+fn silent(connection: ConnectionState) -> Silent {
+    Silent {
+        connection,
+        requests: Mutex::default(),
     }
 }
 
@@ -100,8 +110,8 @@ fn dead_node() -> SimNode {
     node
 }
 
-/// Returns a manager whose attempts for `tied` all end in a tie, and the node that refuses.
-/// Its first node grants after `round_trip`, its second refuses, and `third` does not vote.
+/// Returns a manager whose attempts for `tied` all end in a tie, and the node that rejects.
+/// Its first node grants after `round_trip`, its second rejects, and `third` does not vote.
 async fn always_tied(round_trip: Duration, third: impl Node) -> (Redlock, Contested) {
     let network = SimNetwork::new().latency(round_trip / 2..=round_trip / 2);
     let contested = Contested {
@@ -128,14 +138,26 @@ fn assert_reports_a_tie(error: &LockError) {
 
 #[tokio::test(start_paused = true)]
 async fn one_of_several_distant_rivals_gets_a_free_lock_within_a_few_round_trips() {
-    for (rivals, waits) in [(2, false), (2, true), (3, false), (3, true)] {
+    for (rivals, waits, reads) in [
+        (2, false, false),
+        (2, true, false),
+        (2, false, true),
+        (3, false, false),
+        (3, true, false),
+    ] {
         let nodes = three_nodes();
         nodes[rivals..].iter().for_each(SimNode::stop);
         let managers = join_all((0..rivals).map(|near| next_to(&nodes, near, ROUND_TRIP))).await;
         let mut times = Vec::new();
         for race in 0..200 {
-            let requests = managers.iter().map(|it| it.try_lock(format!("job:{race}")));
-            let requests = requests.map(|it| if waits { it.wait(None) } else { it });
+            let name = format!("job:{race}");
+            let mut requests: Vec<_> = managers.iter().map(|it| it.try_lock(&*name)).collect();
+            if reads {
+                requests[0] = managers[0].try_lock_shared(&*name);
+            }
+            let requests = requests
+                .into_iter()
+                .map(|it| if waits { it.wait(None) } else { it });
             let began = Instant::now();
             drop(select_ok(requests).await.unwrap());
             times.push(began.elapsed().div_duration_f64(ROUND_TRIP));
@@ -146,12 +168,40 @@ async fn one_of_several_distant_rivals_gets_a_free_lock_within_a_few_round_trips
         assert!(least >= 3.0, "each race begins with a tie: {least}");
         assert!(
             median <= 4.0 && p98 <= 10.0,
-            "{rivals}, {waits}: {median}, {p98}"
+            "{rivals}, {waits}, {reads}: {median}, {p98}"
         );
     }
 }
 
-/// Of four nodes, two refusals decide the round before the third shows the holder's quorum.
+/// Each attempt keeps its key until the hung node has timed out, and the second client begins half
+/// way through that time.
+#[tokio::test(start_paused = true)]
+async fn rivals_whose_attempts_overlap_while_a_node_hangs_still_find_a_winner() {
+    let mut winners = 0;
+    for seed in 0..50 {
+        let nodes = three_nodes();
+        let [first, second] = [seed, seed + 100].map(|seed| {
+            let builder = Redlock::builder().node(nodes[0].clone());
+            let builder = builder
+                .node(nodes[1].clone())
+                .node(silent(ConnectionState::Up));
+            builder
+                .node_timeout(millis(200))
+                .simulation(seed)
+                .build()
+                .unwrap()
+        });
+        let leaving = process(&nodes[1..2], 200).lock("job").await.unwrap();
+        let first = tokio::spawn(first.try_lock("job"));
+        sleep(millis(100)).await;
+        leaving.release().await.unwrap();
+        let second = second.try_lock("job").await;
+        winners += [first.await.unwrap(), second].iter().flatten().count();
+    }
+    assert!(winners >= 48, "{winners}");
+}
+
+/// Of four nodes, two rejections decide the round before the third shows the holder's quorum.
 #[tokio::test(start_paused = true)]
 async fn a_lock_that_is_held_on_a_bare_quorum_takes_one_round_trip_and_names_its_holder() {
     for count in [3, 4, 5] {
@@ -182,11 +232,17 @@ async fn a_holder_that_looks_like_a_tie_costs_one_retry_and_is_reported_with_its
     for error in [error, after_wait] {
         assert!(error.retry_after() > Some(HOUR - 5 * SECOND), "{error}");
     }
+
+    let left = asker.try_lock("job").await.unwrap_err().retry_after();
+    let began = Instant::now();
+    let _guard = asker.lock("job").wait(None).await.unwrap();
+    let late = began.elapsed().saturating_sub(left.unwrap());
+    assert!(late <= 2 * ROUND_TRIP, "{late:?} after the expiry");
 }
 
 #[tokio::test(start_paused = true)]
 async fn try_lock_retries_a_tie_four_times_within_two_seconds_and_then_claims_no_holder() {
-    for (round_trip, attempts) in [(millis(2), 5..=5), (millis(300), 2..=4)] {
+    for (round_trip, attempts) in [(millis(2), 5..=5), (millis(300), 3..=4)] {
         let (redlock, contested) = always_tied(round_trip, dead_node()).await;
         let began = Instant::now();
         assert_reports_a_tie(&redlock.try_lock("tied").await.unwrap_err());
@@ -198,7 +254,7 @@ async fn try_lock_retries_a_tie_four_times_within_two_seconds_and_then_claims_no
 
 #[tokio::test(start_paused = true)]
 async fn only_the_first_attempt_of_a_tie_waits_for_a_node_that_is_connecting() {
-    let (redlock, contested) = always_tied(millis(2), Connecting::default()).await;
+    let (redlock, contested) = always_tied(millis(2), silent(ConnectionState::Connecting)).await;
     let began = Instant::now();
     assert_reports_a_tie(&redlock.try_lock("tied").await.unwrap_err());
     assert!(began.elapsed() < 3 * SECOND, "{:?}", began.elapsed());
@@ -207,7 +263,7 @@ async fn only_the_first_attempt_of_a_tie_waits_for_a_node_that_is_connecting() {
 
 #[tokio::test(start_paused = true)]
 async fn a_short_wait_keeps_its_time_limit_despite_a_tie_and_a_node_that_is_connecting() {
-    let (redlock, _) = always_tied(millis(2), Connecting::default()).await;
+    let (redlock, _) = always_tied(millis(2), silent(ConnectionState::Connecting)).await;
     for wait in [millis(0), millis(200)] {
         for request in [redlock.lock("tied"), redlock.lock_shared("tied")] {
             let began = Instant::now();
@@ -233,6 +289,13 @@ async fn a_waiter_pauses_longer_after_each_tie_but_never_for_more_than_a_second(
         pauses.iter().all(|pause| *pause <= SECOND + millis(5)),
         "{pauses:?}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn counting_the_votes_does_not_retry_a_tie() {
+    let (redlock, _) = always_tied(millis(300), dead_node()).await;
+    let votes = redlock.try_votes("tied", millis(800)).await;
+    assert_eq!(votes.map(|votes| votes.voting()), Some(2));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,5 @@
-//! Progress: once the faults are over, rivals that start together must not keep each other from a
-//! free lock.
+//! Progress: once the faults are over, rivals that start together must not block each other from
+//! getting a free lock.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -32,26 +32,26 @@ pub(crate) const WANTED: [&str; 4] = ["dead node", "hung node", "race", "race wi
 
 /// What a rival asks for.
 #[derive(Clone, Copy, Debug)]
-enum Wish {
+enum Role {
     Writer(&'static [&'static str]),
     Reader,
     Any,
 }
 
-/// The wishes from which the rivals of one race choose.
-const WISHES: [&[Wish]; 5] = [
-    &[Wish::Writer(&["a"])],
-    &[Wish::Writer(&["a"]), Wish::Reader],
+/// The roles from which the rivals of one race choose.
+const ROLES: [&[Role]; 5] = [
+    &[Role::Writer(&["a"])],
+    &[Role::Writer(&["a"]), Role::Reader],
     &[
-        Wish::Writer(&["a", "b"]),
-        Wish::Writer(&["b", "c"]),
-        Wish::Writer(&["a", "c"]),
+        Role::Writer(&["a", "b"]),
+        Role::Writer(&["b", "c"]),
+        Role::Writer(&["a", "c"]),
     ],
-    &[Wish::Any],
-    &[Wish::Writer(&["a", "b"]), Wish::Reader, Wish::Any],
+    &[Role::Any],
+    &[Role::Writer(&["a", "b"]), Role::Reader, Role::Any],
 ];
 
-impl Wish {
+impl Role {
     fn try_lock(self, redlock: &Redlock) -> LockRequest {
         match self {
             Self::Writer(names) => redlock.try_lock(names),
@@ -135,17 +135,17 @@ fn spread_out(record: &Record, fleet: &Fleet, rng: &mut StdRng) -> Duration {
 impl Race<'_> {
     async fn run(&self, managers: &[(Redlock, Duration)], rng: &mut StdRng) {
         self.record.met("race");
-        let wishes = WISHES.choose(rng).unwrap();
+        let roles = ROLES.choose(rng).unwrap();
         let share_of_waiters = *[0.0, 0.5, 1.0].choose(rng).unwrap();
         let rivals = managers.iter().enumerate().map(|(number, (redlock, _))| {
-            let wish = *wishes.choose(rng).unwrap();
+            let role = *roles.choose(rng).unwrap();
             let waits = rng.random_bool(share_of_waiters);
-            let who = format!("rival {number} ({wish:?}, waits: {waits})");
+            let who = format!("rival {number} ({role:?}, waits: {waits})");
             async move {
                 let result = if waits {
-                    wish.try_lock(redlock).wait(PATIENCE).await
+                    role.try_lock(redlock).wait(PATIENCE).await
                 } else {
-                    self.try_while_tied(redlock, wish).await
+                    self.try_while_tied(redlock, role).await
                 };
                 match result {
                     Ok(guard) => self.hold(&who, guard).await,
@@ -162,9 +162,9 @@ impl Race<'_> {
 
     /// Asks without waiting. Like the client of a web service, asks again if the error gives a time
     /// to retry that is too short for a lease.
-    async fn try_while_tied(&self, redlock: &Redlock, wish: Wish) -> Result<Guard, LockError> {
+    async fn try_while_tied(&self, redlock: &Redlock, role: Role) -> Result<Guard, LockError> {
         loop {
-            match wish.try_lock(redlock).await {
+            match role.try_lock(redlock).await {
                 Err(LockError::Contended { retry_after, .. }) if retry_after <= POLL => {
                     sleep(retry_after).await;
                 }

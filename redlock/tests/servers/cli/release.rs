@@ -11,6 +11,8 @@ use crate::support::{SECOND, lock_keys, millis};
 async fn release_needs_force_and_shows_the_holder() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();
+    // The lock is granted as soon as a quorum has the key.
+    testkit::eventually(async || lock_keys(&servers).await.len() == 3).await;
     let refused = output(redlock(&servers, &["release", "job"])).await;
     assert_status(&refused, 64);
     assert!(stderr(&refused).contains("--force"), "{}", stderr(&refused));

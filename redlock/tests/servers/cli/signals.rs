@@ -54,7 +54,8 @@ async fn run_dies_of_a_forwarded_signal_and_exits_with_128_plus_any_other_signal
 #[tokio::test]
 async fn sigterm_ends_a_run_that_waits_for_a_lock_and_leaves_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let held = manager(&servers).lock("job").await.unwrap();
+    let holder = manager(&servers);
+    let held = holder.lock("job").await.unwrap();
     let child = script(&servers, &["--wait", "forever"], "true")
         .spawn()
         .unwrap();
@@ -63,6 +64,8 @@ async fn sigterm_ends_a_run_that_waits_for_a_lock_and_leaves_no_key() {
     send(&child, Signal::TERM);
     assert_died_of(child, Signal::TERM).await;
     held.release().await.unwrap();
+    // A release returns as soon as a quorum has responded.
+    assert!(holder.close(testkit::PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, [""; 0]);
 }
 

@@ -71,7 +71,10 @@ async fn four_handles(servers: &[RedisServer]) -> Vec<Redlock> {
 async fn tokens_grow_while_a_rotating_pair_of_nodes_hangs() {
     let servers = RedisServer::fleet(5).await.unwrap();
     assert_growing(&tokens_under_rotation(&servers, 50, async |_, _| ()).await);
-    assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
+    // `close` does not wait for a node that has just resumed if its release must be retried. The
+    // limit is well below the ttl of 10 s, so that the last keys cannot expire instead.
+    let is_clean = async || lock_keys(&servers).await.is_empty();
+    testkit::eventually_within(5 * SECOND, is_clean).await;
 }
 
 /// First all counters are years ahead of the clock and of each other. Then, again and again, one

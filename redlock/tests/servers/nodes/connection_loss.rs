@@ -106,10 +106,7 @@ async fn a_reset_of_idle_connections_fails_no_lock_and_logs_no_warning() {
         guard.release().await.unwrap();
     }
     assert!(redlock.close(PATIENCE).await);
-    assert_eq!(
-        crate::support::lock_keys(&servers).await,
-        Vec::<String>::new()
-    );
+    testkit::eventually(async || crate::support::lock_keys(&servers).await.is_empty()).await;
     for url in &urls {
         assert!(logs::about(url).is_empty(), "{:?}", logs::about(url));
     }

@@ -128,7 +128,7 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
         server.resume().await.unwrap();
     }
     assert!(redlock.close(PATIENCE).await);
-    assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
+    testkit::eventually(async || lock_keys(&servers).await.is_empty()).await;
 }
 
 /// `close` must not succeed while a node still needs the release.

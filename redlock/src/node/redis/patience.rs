@@ -59,4 +59,20 @@ mod tests {
         assert_eq!(first_over(50..99), Some(60), "paused before the end");
         assert_eq!(first_over(70..99), Some(80), "paused after the end");
     }
+
+    #[test]
+    fn only_a_gap_of_over_400_ms_is_a_pause_and_nothing_shortens_the_wait() {
+        let start = Clock::System.now();
+        let at = |millis| start.after(Duration::from_millis(millis));
+        for (checks, is_over) in [
+            ([500, 900, 1_100], true),
+            ([501, 900, 1_100], false),
+            ([500, 900, 1_099], false),
+        ] {
+            let mut patience = Patience::new(at(100));
+            patience.not_before(at(0));
+            let outcomes = checks.map(|now| patience.is_over(at(now)));
+            assert_eq!(outcomes, [false, false, is_over], "{checks:?}");
+        }
+    }
 }

@@ -11,6 +11,8 @@
 
 mod board;
 mod discovery;
+#[cfg(test)]
+mod fakes;
 mod follower;
 mod question;
 mod replicas;

@@ -262,3 +262,87 @@ async fn open(board: &Board, address: &Address) -> Result<Opened, NodeError> {
     }
     Ok(Opened { session, run_id })
 }
+
+#[cfg(test)]
+mod tests {
+    use redis::Value;
+
+    use super::super::fakes::{address, board, reports, session};
+    use super::*;
+
+    /// Each character of `servers` describes one of `a`, `b` and `c`: a primary with that digit as
+    /// its run id or without one (`p`), a replica (`r`), dead (`-`) or slow (`?`).
+    fn connected<'a>(board: &'a Board, servers: &str, began: Moment) -> Discovery<'a> {
+        let mut discovery = Discovery {
+            board,
+            candidates: Vec::new(),
+            opened_at: None,
+            majority_at: None,
+            patience: Patience::new(began),
+        };
+        for (name, state) in ('a'..).zip(servers.chars()) {
+            let number = discovery.add(&address(name)).unwrap();
+            let opened = match state {
+                '?' => continue,
+                '-' => Err(NodeError::new(Cause::Refused, "")),
+                'r' => Err(NodeError::new(Cause::Replica, "")),
+                _ => Ok(Opened {
+                    session: session(|_| Ok(Value::Nil)),
+                    run_id: state.is_ascii_digit().then(|| state.to_string()),
+                }),
+            };
+            discovery.note(number, opened);
+        }
+        discovery
+    }
+
+    /// Returns after how many milliseconds the client decides, and the names of its server or `!`
+    /// for an error.
+    fn decision(servers: &str, votes: &str) -> Option<(u64, String)> {
+        let (board, began) = (board(votes.len()), Clock::System.now());
+        let mut discovery = connected(&board, servers, began);
+        let start = discovery.opened_at.unwrap_or(began);
+        let reports = reports(votes, start);
+        (0..2_000).find_map(|millis| {
+            let now = start.after(Duration::from_millis(millis));
+            let names = match discovery.decide(&reports, now)? {
+                Ok((_, choice)) => choice.addresses.into_iter().map(|it| it.host).collect(),
+                Err(_) => "!".to_owned(),
+            };
+            Some((millis, names))
+        })
+    }
+
+    #[tokio::test]
+    async fn a_connection_goes_to_the_majoritys_server_or_after_a_second_to_the_newest_primary() {
+        for (servers, votes, millis, names) in [
+            ("12", "aab", 0, "a"),
+            ("pp", "aab", 0, "a"),
+            ("112", "abc", 0, "ab"),
+            ("1?", "aab", 250, "a"),
+            ("r?", "aab", 0, "!"),
+            ("12", "ab-", 1_000, "b"),
+            ("1r", "ab-", 1_000, "a"),
+            ("1-", "ab-", 1_000, "!"),
+            ("r2", "a--", 1_000, "!"),
+            ("", "---", 0, "!"),
+        ] {
+            let expected = Some((millis, names.to_owned()));
+            assert_eq!(decision(servers, votes), expected, "{servers}, {votes}");
+        }
+        assert_eq!(decision("", "--?"), None);
+    }
+
+    #[tokio::test]
+    async fn neither_votes_nor_waiting_from_before_the_connection_to_the_server_count() {
+        let (board, began) = (board(3), Clock::System.now());
+        while Clock::System.now() == began {}
+        let mut discovery = connected(&board, "1", began);
+        assert!(discovery.decide(&reports("aaa", began), began).is_none());
+        let minority = reports("a--", Clock::System.now());
+        for tick in 0..=10_u32 {
+            let now = began.after(tick * TICK);
+            assert!(discovery.decide(&minority, now).is_none());
+        }
+    }
+}

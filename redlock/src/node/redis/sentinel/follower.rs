@@ -45,19 +45,8 @@ impl Follower {
         send: Sender,
     ) -> (Primary, impl Future<Output = ()>) {
         let mut reports = board.reports.subscribe();
-        let replicas = Replicas::new(&board.standing.lock(), Clock::System.now());
-        let mut follower = Self {
-            checks_replicas: board.url.sentinels.len() >= FEWEST_SENTINELS,
-            board,
-            choice,
-            standing: Standing::default(),
-            awaits_agreement: false,
-            send,
-            replicas,
-            question: None,
-        };
-        let has_majority = follower.update(&reports.borrow_and_update(), Clock::System.now());
-        follower.awaits_agreement = !has_majority;
+        let now = Clock::System.now();
+        let mut follower = Self::new(board, choice, send, &reports.borrow_and_update(), now);
         let (sender, standing) = watch::channel(follower.standing.clone());
         let primary = Primary {
             addresses: follower
@@ -86,6 +75,29 @@ impl Follower {
             }
         };
         (primary, following)
+    }
+
+    fn new(
+        board: Arc<Board>,
+        choice: Choice,
+        send: Sender,
+        reports: &[Report],
+        now: Moment,
+    ) -> Self {
+        let replicas = Replicas::new(&board.standing.lock(), now);
+        let mut follower = Self {
+            checks_replicas: board.url.sentinels.len() >= FEWEST_SENTINELS,
+            board,
+            choice,
+            standing: Standing::default(),
+            awaits_agreement: false,
+            send,
+            replicas,
+            question: None,
+        };
+        let has_majority = follower.update(reports, now);
+        follower.awaits_agreement = !has_majority;
+        follower
     }
 
     /// Updates the standing and the warnings. Returns whether a majority names the server.
@@ -153,5 +165,112 @@ impl Follower {
             // After a cut, new connections reach the Sentinels sooner than the old ones do.
             None => self.board.connecting.send_replace(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fakes::{address, board, reports, timeline};
+    use super::*;
+    use crate::node::redis::patience::Patience;
+
+    /// Follows the server `a`, on a connection that has come up at `since`.
+    fn connect(board: Arc<Board>, votes: &str, since: Moment) -> Follower {
+        let choice = Choice {
+            addresses: vec![address('a')],
+            age: None,
+            since,
+            patience: Patience::new(since),
+        };
+        let send: Sender = Arc::new(|_| Box::pin(std::future::pending()));
+        Follower::new(board, choice, send, &reports(votes, since), since)
+    }
+
+    /// Keeps the client running from `from` to `to`, while the `reports` stay the same.
+    fn run(follower: &mut Follower, reports: &[Report], from: Moment, to: Moment) {
+        let ticks = (0_u32..).map(|tick| from.after(tick * TICK));
+        for now in ticks.take_while(|now| *now < to).chain([to]) {
+            follower.update(reports, now);
+        }
+    }
+
+    #[test]
+    fn a_client_notes_the_first_agreement_a_dispute_and_a_majority_for_another_server() {
+        let at = timeline();
+        for (first, later, agreed_at, is_disputed, successor) in [
+            ("aab", "aab", None, false, None),
+            ("aaa", "a--", None, false, None),
+            ("aaa", "ab-", None, true, None),
+            ("aaa", "abb", None, true, Some("b:1")),
+            ("aaa", "abc", None, true, Some("c:1")),
+            ("ab-", "aab", Some(at(100)), false, None),
+            ("ab-", "abb", None, true, Some("b:1")),
+            ("ab-", "abc", None, true, None),
+        ] {
+            let mut follower = connect(board(3), first, at(0));
+            run(&mut follower, &reports(later, at(50)), at(100), at(200));
+            let standing = follower.standing;
+            assert_eq!(standing.agreed_at, agreed_at, "{first}, {later}");
+            assert_eq!(standing.is_disputed, is_disputed, "{first}, {later}");
+            assert_eq!(standing.successor.as_deref(), successor, "{first}, {later}");
+        }
+    }
+
+    #[test]
+    fn a_majority_confirms_for_a_second_from_a_question_that_followed_the_connection() {
+        let at = timeline();
+        let mut follower = connect(board(3), "???", at(100));
+        for (asked_at, until) in [(99, None), (100, Some(at(1_100)))] {
+            follower.update(&reports("aaa", at(asked_at)), at(300));
+            assert_eq!(follower.standing.confirmed_until, until);
+        }
+    }
+
+    #[test]
+    fn with_two_sentinels_responses_count_again_once_a_question_has_had_no_majority_for_a_second() {
+        let at = timeline();
+        for (votes, now, until) in [
+            ("--", 1_499, 1_000),
+            ("--", 1_500, 1_900),
+            ("bb", 1_500, 1_000),
+        ] {
+            let mut follower = connect(board(2), "aa", at(0));
+            run(&mut follower, &reports(votes, at(500)), at(0), at(now));
+            assert_eq!(
+                follower.standing.confirmed_until,
+                Some(at(until)),
+                "{votes} at {now}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_stop_asks_for_new_sentinel_connections_and_outlives_the_connection_to_the_primary() {
+        let (at, board) = (timeline(), board(3));
+        let connecting = board.connecting.subscribe();
+        let info = |replica| Ok(Value::SimpleString(format!("role:master\n{replica}")));
+        // Hung Sentinels leave their last votes on the board.
+        let stale = reports("aaa", at(0));
+        let mut follower = connect(Arc::clone(&board), "aaa", at(0));
+        run(&mut follower, &stale, at(0), at(1_500));
+        follower.note_replicas(&info(""), at(1_500));
+        follower.update(&stale, at(1_500));
+        assert!(follower.standing.is_cut_off);
+        assert!(connecting.has_changed().unwrap());
+        assert!(follower.question.is_none(), "the next one is not due yet");
+
+        let mut follower = connect(board, "a--", at(1_600));
+        run(
+            &mut follower,
+            &reports("a--", at(1_600)),
+            at(1_600),
+            at(2_600),
+        );
+        follower.note_replicas(&info("slave0:ip=b,state=online,lag=0"), at(2_600));
+        assert_eq!(follower.standing.confirmed_until, None);
+        assert!(follower.standing.is_cut_off);
+
+        follower.update(&reports("aa-", at(2_600)), at(2_700));
+        assert!(!follower.standing.is_cut_off && !follower.replicas.are_missing(at(2_700)));
     }
 }

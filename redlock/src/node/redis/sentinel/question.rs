@@ -253,3 +253,66 @@ fn other_services(known: &[String]) -> String {
         format!("expected `{}` behind the hosts", known.join("` or `"))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use redis::IntoConnectionInfo as _;
+
+    use super::super::fakes::{board, session};
+    use super::*;
+    use crate::node::connection::CallError;
+
+    /// Returns a Sentinel that names the host `named`, and describes the host `described` with an
+    /// age of 9 s. An empty name means that it does not know the service at that command.
+    fn responding(named: &'static str, described: &'static str) -> RedisSession {
+        let list = |words: &str| {
+            let words = words.split(' ').map(|it| Value::BulkString(it.into()));
+            Value::Array(words.collect())
+        };
+        session(move |command| {
+            let wants_details = command
+                .args_iter()
+                .any(|it| it == redis::Arg::Simple(&b"MASTER"[..]));
+            match (wants_details, named, described) {
+                (true, _, "") => Err(CallError::Rejected(NodeError::new(
+                    Cause::Protocol,
+                    "No such master",
+                ))),
+                (true, ..) => Ok(list(&format!(
+                    "ip {described} port 1 role-reported-time 9000"
+                ))),
+                (false, "", _) => Ok(Value::Nil),
+                (false, ..) => Ok(list(&format!("{named} 1"))),
+            }
+        })
+    }
+
+    #[tokio::test]
+    async fn a_vote_never_has_the_age_of_another_server_or_loses_its_age_to_a_removed_service() {
+        let (board, port) = (board(1), testkit::Port::draw().unwrap());
+        let info = format!("redis://{}", port.addr())
+            .into_connection_info()
+            .unwrap();
+        let mut sentinel = Sentinel {
+            board: &board,
+            info: &info,
+            session: None,
+            last: None,
+            knew_the_service: false,
+        };
+        for (question, named, described, age) in [
+            (Question::Details, "a", "a", Some(9)),
+            (Question::Address, "a", "a", Some(9)),
+            (Question::Address, "b", "a", Some(0)),
+            (Question::Details, "b", "b", Some(9)),
+            (Question::Address, "", "", None),
+            (Question::Details, "b", "", None),
+        ] {
+            sentinel.session = Some(responding(named, described));
+            let vote = sentinel.vote(question).await;
+            assert!(!vote.as_ref().is_err_and(NodeError::is_lasting), "{vote:?}");
+            let told = vote.ok().map(|it| it.details.unwrap().age.as_secs());
+            assert_eq!(told, age, "{named}, {described}");
+        }
+    }
+}

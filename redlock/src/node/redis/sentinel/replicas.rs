@@ -106,13 +106,8 @@ fn has_lapsed(confirmed_until: Option<Moment>, now: Moment) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use super::super::fakes::timeline;
     use super::*;
-    use crate::clock::Clock;
-
-    fn timeline() -> impl Fn(u64) -> Moment {
-        let start = Clock::System.now();
-        move |millis| start.after(Duration::from_millis(millis))
-    }
 
     #[test]
     fn a_following_replica_confirms_the_primary_for_a_second_from_the_question() {
@@ -172,6 +167,24 @@ mod tests {
             };
             let outcomes: String = (0..).zip(answers.chars()).map(turn).collect();
             assert_eq!(outcomes, expected, "{answers}");
+        }
+    }
+
+    #[test]
+    fn a_stop_ends_after_three_seconds_in_which_no_question_was_over_a_second_late() {
+        let at = timeline();
+        for (times, ends) in [
+            ([0, 1_500, 3_000], true),
+            ([0, 1_500, 2_999], false),
+            ([0, 1_501, 3_000], false),
+        ] {
+            let mut replicas = Replicas::new(&Standing::default(), at(0));
+            replicas.state = State::Missing;
+            for now in times.map(&at) {
+                assert!(replicas.ask(None, now));
+                replicas.answer(true, now);
+            }
+            assert_eq!(replicas.state == State::Trusted, ends, "{times:?}");
         }
     }
 }

@@ -290,3 +290,114 @@ impl Eligibility {
         Some(NodeError::unsent(cause, detail.join("; ")))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use futures_util::FutureExt as _;
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::protocol::fencing::FencingToken;
+    use crate::protocol::limits::Limits;
+    use crate::protocol::resource::Claim;
+    use crate::protocol::restart::RestartGuard;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Returns a node whose restart guard lasts 11 s.
+    fn node() -> (Eligibility, Peers) {
+        let limits = Limits {
+            ttl: SECOND,
+            max_ttl: 10 * SECOND,
+            node_timeout: SECOND,
+            longest_node_timeout: SECOND,
+            drift_factor: 0.0,
+            remember: None,
+        };
+        let peers = Peers::new(limits, RestartGuard::MaxTtl, Clock::tokio());
+        let mut node = Eligibility::new(Clock::tokio());
+        node.join(&peers);
+        (node, peers)
+    }
+
+    /// Returns a server that reports an uptime of an hour.
+    fn server(run_id: &str) -> NodeInfo {
+        NodeInfo {
+            run_id: Some(run_id.to_owned()),
+            uptime_seconds: Some(3_600),
+            ..NodeInfo::default()
+        }
+    }
+
+    /// Returns a primary with one address for each letter, and an age in seconds.
+    fn primary(addresses: &str, age: Option<u64>) -> Primary {
+        Primary {
+            addresses: addresses.chars().map(String::from).collect(),
+            age: age.map(Duration::from_secs),
+            short_down_after: None,
+            standing: watch::Sender::default().subscribe(),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_connection_behind_sentinels_tells_a_failover_from_a_restart_and_from_neither() {
+        let renewal = Request::Extend {
+            claim: Arc::new(Claim::new(["key".to_owned()].into(), "value")),
+            ttl: SECOND,
+            token: FencingToken::ZERO,
+        };
+        // The last three columns: the seconds without a vote, whether renewals pause for a second,
+        // and whether the leases are checked.
+        for (case, addresses, age, run_id, guard, pauses, checks) in [
+            ("no change", "ab", Some(99), Some("1"), None, false, false),
+            ("an alias, no age", "bc", None, None, None, false, false),
+            (
+                "a restart",
+                "ab",
+                Some(99),
+                Some("2"),
+                Some(11),
+                false,
+                false,
+            ),
+            ("a failback", "ab", Some(4), Some("1"), Some(7), true, true),
+            ("a move", "c", Some(4), Some("2"), Some(7), true, true),
+            ("an old move", "c", Some(99), Some("2"), None, false, true),
+            ("a move, no age", "c", None, None, Some(11), true, true),
+        ] {
+            let (mut node, peers) = node();
+            node.follow("node", primary("ab", Some(99)), Some(&server("1")));
+            node.follow("node", primary(addresses, age), run_id.map(server).as_ref());
+            assert_eq!(node.quarantined().map(|it| it.as_secs()), guard, "{case}");
+            assert_eq!(
+                peers.moves().notified().now_or_never().is_some(),
+                checks,
+                "{case}"
+            );
+            tokio::time::advance(Duration::from_millis(999)).await;
+            assert_eq!(node.rejection("node", &renewal).is_some(), pauses, "{case}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_restarted_server_waits_out_a_longer_max_ttl_that_it_reported_before_or_after() {
+        let longer = Some(60 * SECOND);
+        for told in [[longer, None, None], [None, None, longer]] {
+            let (mut node, _) = node();
+            for (run_id, max_ttl) in ["1", "2", "2"].into_iter().zip(told) {
+                node.update(
+                    "node",
+                    Some(&NodeInfo {
+                        max_ttl,
+                        ..server(run_id)
+                    }),
+                );
+            }
+            assert_eq!(node.quarantined().map(|it| it.as_secs()), Some(61));
+            let error = node.ineligible("node").unwrap();
+            assert!(error.detail().contains("a max_ttl of 60s"), "{error}");
+        }
+    }
+}

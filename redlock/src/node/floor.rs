@@ -97,5 +97,11 @@ mod tests {
             node.high_water_mark(clock.wrong_by(6)),
             Err(LongCounters::ClockAhead)
         );
+        let behind = NodeTime::new(clock.unix_micros() - 5_000_001, clock);
+        assert_eq!(behind.high_water_mark(clock), Err(LongCounters::ClockAhead));
+
+        let rounded_up = clock.unix_micros() + 5_000;
+        tokio::time::advance(Duration::from_millis(1)).await;
+        assert_eq!(node.high_water_mark(clock), Ok(rounded_up));
     }
 }

@@ -188,6 +188,17 @@ mod tests {
         peers.meet("redis://10.0.0.1:1", &NodeInfo::default());
         peers.meet("redis://10.0.0.2:1", &NodeInfo::default());
         assert_eq!(peers.duplicate_of("redis://10.0.0.1:1"), None);
+        assert_eq!(peers.earlier_name("redis://10.0.0.2:1"), None);
+    }
+
+    #[test]
+    fn of_two_urls_of_one_server_the_one_that_reached_it_first_stays_the_earlier_one() {
+        let peers = peers();
+        for (name, run_id) in [("late", "a"), ("early", "b"), ("late", "b"), ("early", "b")] {
+            peers.meet(name, &server(run_id));
+        }
+        assert_eq!(peers.earlier_name("late").as_deref(), Some("early"));
+        assert_eq!(peers.earlier_name("early"), None);
     }
 
     #[test]

@@ -42,6 +42,16 @@ async fn fail_over(primary: &RedisServer, replica: &RedisServer) {
     until_replication_shows(primary, "role:slave").await;
 }
 
+/// Waits until an idle client asks `server` for its slots, which it does every 10 s.
+async fn until_asked_for_slots(server: &RedisServer) {
+    // Redis 6.2 does not count subcommands separately.
+    let asked = async || {
+        commands_run(server, "cluster|slots").await + commands_run(server, "cluster").await
+    };
+    let before = asked().await;
+    eventually(async || asked().await > before).await;
+}
+
 async fn assert_unused(foreign: &RedisServer) {
     assert_eq!(foreign.keys("*").await, [""; 0]);
 }
@@ -136,6 +146,44 @@ async fn a_cluster_that_is_replaced_behind_the_url_is_used_with_a_warning() {
     }
 }
 
+/// The unserved slot makes the client connect again from its URL.
+#[tokio::test]
+async fn a_client_that_has_used_another_cluster_for_ten_seconds_does_not_go_back() {
+    let (old, new) = tokio::join!(RedisCluster::single_shard(), RedisCluster::single_shard());
+    let (old, new) = (old.unwrap(), new.unwrap());
+    let name = Proxy::start(old.addr()).await;
+    let redlock = idle_client(&url_at(&[name.addr()])).await;
+    name.lead_to(new.addr());
+    old.pause().await.unwrap();
+    redlock.lock("a").await.unwrap().release().await.unwrap();
+    until_asked_for_slots(&new).await;
+
+    old.resume().await.unwrap();
+    name.lead_to(old.addr());
+    let slot = command(&new, &["CLUSTER", "KEYSLOT", "job"]).await;
+    command(
+        &new,
+        &["CLUSTER", "DELSLOTS", &slot.int().unwrap().to_string()],
+    )
+    .await;
+    redlock.lock("job").wait(3 * SECOND).await.unwrap_err();
+    assert_eq!(old.keys("*job*").await, [""; 0]);
+}
+
+/// `CLUSTER RESET` keeps the client's connection open, so only a later answer shows the change.
+#[tokio::test]
+async fn a_client_closes_its_connection_to_a_server_that_has_left_its_cluster() {
+    let server = RedisCluster::single_shard().await.unwrap();
+    let _redlock = idle_client(&url_at(&[server.addr()])).await;
+    command(&server, &["FLUSHALL"]).await;
+    command(&server, &["CLUSTER", "RESET", "HARD"]).await;
+    eventually(async || {
+        let info = command(&server, &["INFO", "clients"]).await;
+        info.text().unwrap().contains("connected_clients:1\r")
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn a_client_does_not_change_its_cluster_while_a_host_of_its_url_only_hangs() {
     let (own, foreign) = tokio::join!(RedisCluster::single_shard(), RedisCluster::single_shard());
@@ -159,11 +207,7 @@ async fn an_idle_client_learns_of_a_new_replica_and_follows_it_when_the_primary_
     let new = listed_replica(&mut cluster).await;
     second_host.lead_to(new.addr());
     let old = &cluster.shards()[0];
-    // Redis 6.2 does not count subcommands separately.
-    let asked =
-        async || commands_run(old, "cluster|slots").await + commands_run(old, "cluster").await;
-    let before = asked().await;
-    eventually(async || asked().await > before).await;
+    until_asked_for_slots(old).await;
     old.pause().await.unwrap();
     command(&new, &["CLUSTER", "FAILOVER", "TAKEOVER"]).await;
     let _guard = redlock.lock("job").await.unwrap();

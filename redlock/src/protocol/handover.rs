@@ -70,15 +70,8 @@ mod tests {
             deadline: now.after(TTL),
             first_validity: Some(TTL),
         };
-        let options = LockOptions {
-            ttl: TTL,
-            floor: 0,
-            renew: true,
-            max_hold: None,
-            at_least: Duration::ZERO,
-            access: wanted,
-            has_own_owner: false,
-        };
+        let mut options = LockOptions::plain(wanted, TTL);
+        options.floor = 6;
         (predecessor, options)
     }
 

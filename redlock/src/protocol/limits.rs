@@ -71,6 +71,22 @@ pub(crate) struct LockOptions {
     pub(crate) has_own_owner: bool,
 }
 
+#[cfg(test)]
+impl LockOptions {
+    /// Returns the options of a request that sets nothing else.
+    pub(crate) fn plain(access: Access, ttl: Duration) -> Self {
+        Self {
+            ttl,
+            floor: 0,
+            renew: true,
+            max_hold: None,
+            at_least: Duration::ZERO,
+            access,
+            has_own_owner: false,
+        }
+    }
+}
+
 /// Whether a lease may have others beside it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
@@ -182,6 +198,8 @@ mod tests {
 
     use super::*;
 
+    const NANOSECOND: Duration = Duration::from_nanos(1);
+
     fn limits(drift_factor: f64) -> Limits {
         let ttl = Duration::from_secs(10);
         let node_timeout = Duration::from_millis(50);
@@ -211,6 +229,46 @@ mod tests {
             limits(0.01).validity(Duration::from_micros(1), Duration::ZERO),
             None
         );
+    }
+
+    #[test]
+    fn a_ttl_must_be_above_the_drift() {
+        let limits = limits(0.0);
+        assert!(limits.check(DRIFT_FLOOR).is_err());
+        assert_eq!(limits.validity(DRIFT_FLOOR, Duration::ZERO), None);
+        assert_eq!(limits.check(DRIFT_FLOOR + NANOSECOND), Ok(()));
+    }
+
+    #[test]
+    fn hold_at_least_raises_the_ttl_and_is_limited_to_a_week_or_a_longer_max_ttl() {
+        for (max_ttl, longest) in [(10 * SECOND, WEEK), (2 * WEEK, 2 * WEEK)] {
+            let mut limits = limits(0.01);
+            limits.max_ttl = max_ttl;
+            let mut options = LockOptions::plain(Access::Exclusive, SECOND);
+            options.at_least = longest;
+            assert_eq!(limits.lease_time(&options), Ok(max_ttl));
+            options.at_least += NANOSECOND;
+            assert_eq!(limits.lease_time(&options), Err(TtlProblem::AboveWeek));
+        }
+    }
+
+    #[test]
+    fn nodes_get_a_ttl_that_is_rounded_up() {
+        assert_eq!([SECOND, SECOND + NANOSECOND].map(millis), [1_000, 1_001]);
+    }
+
+    #[test]
+    fn nodes_keep_a_max_ttl_for_twice_its_length_and_at_least_twenty_seconds() {
+        assert_eq!(told_for(SECOND), 20 * SECOND);
+        assert_eq!(told_for(60 * SECOND), 120 * SECOND);
+    }
+
+    #[test]
+    fn the_restart_guard_gives_other_clients_a_second_to_report_their_max_ttl() {
+        let mut limits = limits(0.0);
+        limits.max_ttl = SECOND / 10;
+        let guard = limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO);
+        assert_eq!(guard, Some(2 * SECOND + DRIFT_FLOOR));
     }
 
     proptest! {

@@ -401,6 +401,17 @@ mod tests {
         let message = rejection("é".repeat(5 << 20), "");
         assert!(message.contains("10485760 bytes"), "{message}");
         assert!(shorten(&"é".repeat(5 << 20)).len() < 100);
+        let label = Resource::from("€".repeat(22)).to_string();
+        assert_eq!(label, format!("{}… (66 bytes)", "€".repeat(21)));
+    }
+
+    #[test]
+    fn a_resource_has_at_most_1024_names_of_at_most_1024_bytes() {
+        let names = |count: u32| Resource::from_iter((0..count).map(|name| name.to_string()));
+        assert!(names(1024).keys("").is_ok());
+        assert!(rejection(names(1025), "").contains("1025 names"));
+        assert!(Resource::from("x".repeat(1024)).keys("prefix:").is_ok());
+        assert!(rejection("x".repeat(1025), "").contains("1025 bytes"));
     }
 
     #[test]
@@ -431,6 +442,7 @@ mod tests {
         let value = owner_value("host:7", [0xff; 20]);
         assert_eq!(value, format!("host:7:{}8", "_".repeat(26)));
         assert!(owner_value("ip-10-0-0-1:1234", [0; 20]).len() <= 44);
+        assert_eq!(invalid_owner(&"x".repeat(128)), None);
     }
 
     #[test]
@@ -446,9 +458,11 @@ mod tests {
             "x",
             "c0ffee00c0ffee00c0ffee00c0ffee00c0ffee00",
             &owner_value("", [1; 20]),
+            "job:started at 2024-01-01 12.00",
         ] {
             assert_eq!(owner(foreign), foreign);
         }
+        assert_eq!(owner(&owner_value("a\nb", [0; 20])), "a\\nb");
         assert_eq!(owner_of(&[0xff, b'"']), "\\xff\\\"");
         assert!(owner_of(&[0; 1 << 20]).len() < 100);
     }

@@ -331,6 +331,8 @@ mod tests {
             left(&mut quarantine, up(3), now.after(second(10))),
             Some(11)
         );
+        let later = |seconds| up(10).is_that_of(&up(seconds), second(5));
+        assert_eq!([13, 12].map(later), [true, false]);
     }
 
     #[test]

@@ -177,3 +177,59 @@ impl Lease {
         Some(nodes.ask(|_| Some(request.clone())))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::limits::Access;
+    use crate::{Redlock, SimNode};
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn manager() -> (Redlock, LockOptions) {
+        let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
+        (redlock, LockOptions::plain(Access::Shared, 10 * SECOND))
+    }
+
+    /// One thread can find the lease in the queue just before another one releases it.
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_cannot_join_a_claim_whose_last_reader_has_left() {
+        let (redlock, options) = manager();
+        let guard = redlock.lock_shared("catalog").await.unwrap();
+        let lease = Lease::clone(&guard);
+        drop(guard);
+        assert!(lease.successor(options).is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_reader_begins_with_the_validity_that_the_claim_has_left() {
+        let (redlock, mut options) = manager();
+        let first = redlock.lock_shared("catalog").await.unwrap();
+        tokio::time::sleep(SECOND).await;
+        options.floor = first.fence().get() - 1;
+        let late = first.late_reader(options, false).unwrap();
+        assert_eq!(late.validity(), first.validity());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_renewal_serves_only_the_valid_readers_that_want_the_same_one() {
+        let (redlock, options) = manager();
+        let reader = || redlock.lock_shared("catalog");
+        let first = reader().await.unwrap();
+        let alike = reader().await.unwrap();
+        let shorter = reader().ttl(9 * SECOND).await.unwrap();
+        let unrenewed = reader().renew(false).await.unwrap();
+        let untaken = first.successor(options).unwrap();
+        let expired = reader().await.unwrap();
+        tokio::time::sleep(SECOND).await;
+        let now = first.inner.nodes.clock.now();
+        expired.inner.state.lock().deadline = now;
+
+        first.renew(SECOND).await.unwrap();
+        assert_eq!(alike.validity(), first.validity());
+        for other in [&*shorter, &*unrenewed, &untaken] {
+            assert!(other.validity() < first.validity(), "{other:?}");
+        }
+        assert_eq!(expired.remaining(now), None);
+    }
+}

@@ -2,6 +2,7 @@
 
 mod any;
 mod busy_tasks;
+mod fencing;
 mod first_attempts;
 mod futures;
 mod handover;

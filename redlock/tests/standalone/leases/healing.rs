@@ -7,6 +7,8 @@ use redlock::node::{Peers, Request, Responder};
 use redlock::{LossReason, Node, Redlock, RestartGuard, SimNode};
 use testkit::PATIENCE;
 
+use super::scripted::Scripted;
+use crate::support::simulated::process;
 use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, millis};
 
 /// A node that delays each heal, until a release has overtaken it or some time has passed.
@@ -94,4 +96,19 @@ async fn a_heal_is_never_sent_after_the_release_of_a_lost_lease() {
     assert!(redlock.close(PATIENCE).await);
     testkit::eventually(async || healed.load(Ordering::SeqCst)).await;
     assert!(nodes[0].is_empty(), "the lease was brought back");
+}
+
+/// The first node lacks the lease, and its heal waits until the last node has responded.
+#[tokio::test(start_paused = true)]
+async fn a_pending_heal_is_given_up_when_the_lease_is_released() {
+    let (redlock, nodes) = Scripted::manager(5);
+    let first = [SimNode::clone(&nodes[0].server)];
+    let rival = process(&first, 1).lock("job").await.unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    rival.release().await.unwrap();
+    nodes[4].answer_after(millis(20));
+    guard.extend(10 * SECOND).await.unwrap();
+    drop(guard);
+    tokio::time::sleep(SECOND).await;
+    assert!(first[0].is_empty(), "the lease was brought back");
 }

@@ -130,3 +130,17 @@ async fn a_rejection_by_one_node_is_no_lock_loss_and_costs_at_most_the_node_time
     assert!(matches!(extended, Err(ExtendError::Unavailable { .. })));
     assert_eq!(timeout(millis(60), guard.release()).await, Ok(Ok(())));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_extension_that_is_confirmed_after_the_deadline_is_a_loss_and_the_last_one_sent() {
+    let (redlock, nodes) = Scripted::manager(1);
+    let request = redlock.lock("job").renew(false).max_hold(60 * SECOND);
+    let guard = request.await.unwrap();
+    sleep(guard.validity() - millis(10)).await;
+    nodes[0].answer_after(millis(20));
+    for _ in 0..2 {
+        let error = guard.extend(SECOND).await.unwrap_err();
+        assert!(matches!(error, ExtendError::Lost(LossReason::Deadline)));
+    }
+    assert_eq!(nodes[0].extensions(), 1);
+}

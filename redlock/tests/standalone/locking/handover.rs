@@ -106,6 +106,42 @@ async fn a_nearly_expired_lease_that_cannot_be_extended_is_not_handed_over() {
     );
 }
 
+/// The clock is paused, so the lease is still young enough to be passed on.
+#[tokio::test(start_paused = true)]
+async fn a_lost_lease_is_neither_handed_over_nor_shared() {
+    for is_shared in [false, true] {
+        let nodes = [SimNode::new("node")];
+        let redlock = simulated(&nodes, 10 * SECOND);
+        let (lost, next) = if is_shared {
+            let reader = || redlock.lock_shared("job");
+            (reader().await.unwrap(), reader())
+        } else {
+            (with_tokens(&redlock, "job").await, redlock.lock("job"))
+        };
+        nodes[0].stop();
+        nodes[0].start(false);
+        let _rival = simulated(&nodes, SECOND).lock("job").await.unwrap();
+        lost.extend(SECOND).await.unwrap_err();
+        let next = tokio::spawn(next.wait(SECOND));
+        tokio::task::yield_now().await;
+        drop(lost);
+        assert!(next.await.unwrap().unwrap_err().is_contended());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_is_not_handed_over_before_its_hold_at_least_is_over() {
+    let redlock = simulated(&[SimNode::new("node")], 10 * SECOND);
+    let before = redlock.lock("job").await.unwrap();
+    let first = tokio::spawn(redlock.lock("job").hold_at_least(SECOND));
+    let second = queued(&redlock, "job").await;
+    let started = tokio::time::Instant::now();
+    drop(before);
+    drop(first.await.unwrap().unwrap());
+    drop(second.await.unwrap().unwrap());
+    assert!(started.elapsed() >= SECOND, "{:?}", started.elapsed());
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
     let nodes = [SimNode::new("a"), SimNode::new("b"), SimNode::new("c")];
@@ -131,9 +167,12 @@ async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
     assert!(waited >= left, "{waited:?} of {left:?}: it was still held");
     assert!(waited < 3 * SECOND, "{waited:?}");
     assert!(!forgotten.is_valid());
-    let fence = forgotten.fence();
+    let next = redlock.lock("order:42").await.unwrap();
+    assert!(next.fence() > forgotten.fence());
     drop(forgotten);
-    assert!(redlock.lock("order:42").await.unwrap().fence() > fence);
+    let error = redlock.try_lock("order:42").await.unwrap_err();
+    assert!(matches!(error, LockError::Contended { is_own: true, .. }));
+    drop(next);
     assert!(nodes.iter().all(SimNode::is_empty));
 }
 
@@ -179,6 +218,7 @@ async fn a_first_waiter_that_is_not_polled_blocks_no_other() {
     let last = queued(&redlock, "order:42").await;
     guard.release().await.unwrap();
     drop(last.await.unwrap().unwrap());
+    drop(redlock.try_lock("order:42").await.unwrap());
     drop(first.await.unwrap());
 }
 

@@ -87,3 +87,36 @@ async fn a_release_with_a_long_hold_at_least_is_prompt_and_keeps_the_key_of_a_ri
         rival.release().await.unwrap();
     }
 }
+
+/// The third node grants the lock, but stops before it is asked to keep the key for longer.
+#[tokio::test(start_paused = true)]
+async fn an_extension_makes_a_restarted_node_keep_the_key_for_a_long_hold_at_least() {
+    for keep_data in [true, false] {
+        let nodes = three_nodes();
+        let redlock = process(&nodes, 1);
+        assert!(redlock.ready(SECOND).await);
+        let request = tokio::spawn(redlock.try_lock("report").renew(false).hold_at_least(HOUR));
+        sleep(2 * LATENCY).await;
+        nodes[2].stop();
+        let guard = request.await.unwrap().unwrap();
+        sleep(SECOND).await;
+        nodes[2].start(keep_data);
+        sleep(2 * SECOND).await;
+        guard.extend(SECOND).await.unwrap();
+        sleep(60 * SECOND).await;
+        assert!(!nodes[2].is_empty(), "{keep_data}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_long_hold_at_least_is_freed_after_an_outage_longer_than_max_ttl() {
+    let nodes = three_nodes();
+    let redlock = process(&nodes, 1);
+    let guard = redlock.lock("report").hold_at_least(HOUR).await.unwrap();
+    nodes[0].stop();
+    guard.abandon();
+    sleep(30 * SECOND).await;
+    nodes[0].start(true);
+    sleep(60 * SECOND).await;
+    assert!(nodes[0].is_empty());
+}

@@ -171,3 +171,23 @@ async fn releasing_one_of_several_readers_reports_a_lost_lock() {
     let lost = Err(ReleaseError::Expired(LossReason::Quorum));
     assert_eq!(readers.pop().unwrap().release().await, lost);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_hold_at_least_of_a_reader_keeps_writers_out_although_another_reader_leaves_last() {
+    for comes_first in [true, false] {
+        let nodes = three_nodes();
+        let redlock = process(&nodes, 1);
+        let plain = redlock.lock_shared("catalog");
+        let lasting = redlock.lock_shared("catalog").hold_at_least(SECOND);
+        let (lasting, plain) = if comes_first {
+            (lasting.await, plain.await)
+        } else {
+            let plain = plain.await;
+            (lasting.await, plain)
+        };
+        lasting.unwrap().release().await.unwrap();
+        plain.unwrap().release().await.unwrap();
+        let writer = process(&nodes, 2).try_lock("catalog").await;
+        assert!(writer.unwrap_err().is_contended());
+    }
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use redlock::{Builder, Guard, LockError, Redlock, SimLink, SimNetwork, SimNode};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::queue::queued;
 use crate::support::simulated::{cut_off, three_nodes};
@@ -51,11 +51,34 @@ impl Client {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_client_is_not_ready_while_only_a_minority_of_the_nodes_is_connected() {
+    let client = Client::new(&three_nodes(), millis(1), 1);
+    cut_off(&client.links[1..]);
+    assert!(!client.redlock.ready(SECOND).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_first_try_lock_succeeds_although_it_has_to_connect() {
     for distance in (1..25).map(millis) {
         let client = Client::new(&three_nodes(), distance, 1);
         let first = client.redlock.try_lock("job").await;
         assert!(first.is_ok(), "{distance:?} each way: {first:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn connecting_prolongs_a_round_by_at_most_two_seconds_or_the_wait_of_its_request() {
+    for distance in [millis(450), millis(800)] {
+        let client = Client::connected(&three_nodes(), millis(1)).await;
+        let guard = client.redlock.lock("job").renew(false).await.unwrap();
+        for link in &client.links {
+            link.set(SimNetwork::new().latency(distance..=distance));
+            link.reset();
+        }
+        let impatient = client.redlock.lock("other").wait(millis(100));
+        assert!(timeout(millis(300), impatient).await.unwrap().is_err());
+        let extension = guard.extend(SECOND);
+        assert!(timeout(millis(2_100), extension).await.unwrap().is_err());
     }
 }
 

@@ -8,7 +8,8 @@ use crate::support::millis;
 /// The process has one queue, so a later task does not go first.
 #[tokio::test(start_paused = true)]
 async fn readers_and_writers_of_one_process_are_served_in_arrival_order() {
-    let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
+    let node = SimNode::new("a");
+    let redlock = Redlock::builder().node(node.clone()).build().unwrap();
     let present = redlock.lock_shared("catalog").await.unwrap();
     let writer = tokio::spawn(redlock.lock("catalog"));
     tokio::time::sleep(millis(10)).await;
@@ -32,6 +33,7 @@ async fn readers_and_writers_of_one_process_are_served_in_arrival_order() {
             .all(|reader| reader.unwrap().unwrap().is_valid()),
         "all of them at once"
     );
+    assert!(node.is_empty());
 }
 
 fn at_a_distance() -> Redlock {
@@ -59,4 +61,17 @@ async fn a_reader_that_cannot_wait_does_not_pass_a_writer() {
         tokio::join!(reader(), redlock.lock("free").wait(millis(1)), reader());
     assert!(first.is_ok() && writer.is_err());
     assert!(last.unwrap_err().is_contended());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_writer_that_cannot_wait_does_not_pass_a_reader() {
+    let node = SimNode::new("a");
+    let manager = || Redlock::builder().node(node.clone()).build().unwrap();
+    let (redlock, held) = (manager(), manager().lock("catalog").await.unwrap());
+    let reader = tokio::spawn(redlock.lock_shared("catalog"));
+    tokio::time::sleep(millis(10)).await;
+    drop(held);
+    let writer = redlock.lock("catalog").wait(millis(0)).await;
+    assert!(writer.unwrap_err().is_contended());
+    drop(reader.await.unwrap().unwrap());
 }

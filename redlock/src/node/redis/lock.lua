@@ -242,7 +242,7 @@ local function life(terms, token, lock_life)
     end
   end
   local is_short = number <= tonumber(high_mark)
-  return is_short and string.format('%d', math.max(lock_life, 0) + MINUTE) or terms.remember
+  return is_short and string.format('%d', lock_life + MINUTE) or terms.remember
 end
 
 -- Exclusive leases --------------------------------------------------------------------------------

@@ -2,3 +2,4 @@
 
 mod floor;
 mod restart_guard;
+mod script;

@@ -265,6 +265,7 @@ async fn a_corrupt_token_floor_key_fails_new_locks_but_not_held_leases() {
         for request in [redlock.try_lock("new"), redlock.try_lock_shared("new")] {
             let error = request.await.unwrap_err().to_string();
             assert!(error.contains(FLOOR), "{damage:?}: {error}");
+            assert_eq!(error.contains("WRONGTYPE"), damage[0] == "HSET", "{error}");
         }
         guard.extend(TTL).await.unwrap();
         guard.release().await.unwrap();

@@ -18,6 +18,10 @@ fn claim(name: &str, owner: &str) -> Arc<Claim> {
     Arc::new(Claim::new([name.to_owned()].into(), owner))
 }
 
+fn reader(name: &str) -> Arc<Claim> {
+    Arc::new(Claim::new([name.to_owned()].into(), "reader").shared())
+}
+
 /// Returns a token with as many digits as the time of day, because only those are usual.
 fn token(number: u64) -> FencingToken {
     FencingToken::new(number.max(1_000_000_000_000_000 + number % 1_000)).unwrap()
@@ -73,6 +77,13 @@ fn mixture() -> Vec<Request> {
         acquire("a", "two", 501),
         acquire("b", "one", 500),
         release("a", "two"),
+        // A reader, whose request has a third key.
+        Request::Acquire {
+            claim: reader("b"),
+            ttl: 60 * SECOND,
+            proposal: token(500),
+            span: 1,
+        },
         // A release and an acquire of one name, with a counter that is behind, level and ahead.
         release("a", "one"),
         acquire("a", "two", 501),
@@ -117,9 +128,16 @@ async fn keys_of_a_wrong_type_and_damaged_counters_fail_only_their_own_requests(
     command(&server, &["HSET", "hash", "a", "b"]).await;
     command(&server, &["HSET", "redlock:fence:{typed}", "a", "b"]).await;
     command(&server, &["SET", "redlock:fence:{damaged}", "text"]).await;
+    let reader_release = Request::Release {
+        claim: reader("hash"),
+        notify: true,
+        keep: std::time::Duration::ZERO,
+        ttl: 60 * SECOND,
+    };
     let unusual = [
         (acquire("hash", "one", 500), Err(Cause::WrongType)),
         (release("hash", "one"), Ok(Reply::NotHeld)),
+        (reader_release, Ok(Reply::NotHeld)),
         (acquire("typed", "one", 500), Err(Cause::WrongType)),
         (acquire("damaged", "one", 500), Err(Cause::Protocol)),
     ];

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use redlock::node::suite::ask;
-use redlock::node::{Claim, Request};
-use redlock::{FencingToken, RedisNode};
+use redlock::node::{Claim, Reply, Request};
+use redlock::{Cause, FencingToken, RedisNode};
 use testkit::{PATIENCE, RedisServer};
 
+use crate::support::users::user;
 use crate::support::{LONG_TTL, command, lock_keys, long_lived, over};
 
 #[tokio::test]
@@ -100,6 +101,75 @@ async fn a_release_is_published_on_the_channel_of_its_key() {
         message.get_channel_name(),
         "redlock:released:redlock:order:42"
     );
+}
+
+async fn acquire_on(node: &RedisNode, claim: &Arc<Claim>) {
+    let request = Request::Acquire {
+        claim: Arc::clone(claim),
+        ttl: LONG_TTL,
+        proposal: FencingToken::new(1).unwrap(),
+        span: 1,
+    };
+    ask(node, request).await.unwrap();
+}
+
+/// Waiting processes wake up at a notice, and take turns by the number of subscribers.
+#[tokio::test]
+async fn only_a_release_that_frees_a_key_and_may_notify_reaches_its_subscribers() {
+    let server = RedisServer::start().await.unwrap();
+    let client = redis::Client::open(server.url()).unwrap();
+    let mut subscription = client.get_async_pubsub().await.unwrap();
+    subscription.subscribe("redlock:released:a").await.unwrap();
+    let without_channels = user(&server, &["~*", "+@all", "resetchannels"]).await;
+    let claim =
+        |keys: &str, owner: &str| Claim::new(keys.split(' ').map(String::from).collect(), owner);
+    for (url, notify, reached) in [
+        (server.url(), true, 1),
+        (server.url(), false, 0),
+        (without_channels, true, 0),
+    ] {
+        let node = RedisNode::open(&url).unwrap();
+        for keys in ["a", "a b"] {
+            let writer = vec![(Arc::new(claim(keys, "writer")), reached)];
+            let readers = vec![
+                (Arc::new(claim(keys, "first").shared()), 0),
+                (Arc::new(claim(keys, "last").shared()), reached),
+            ];
+            for holders in [writer, readers] {
+                for (claim, _) in &holders {
+                    acquire_on(&node, claim).await;
+                }
+                for (claim, listeners) in holders {
+                    let release = Request::Release {
+                        claim,
+                        notify,
+                        keep: Duration::ZERO,
+                        ttl: LONG_TTL,
+                    };
+                    let reply = ask(&node, release.clone()).await;
+                    assert_eq!(reply, Ok(Reply::Released { listeners }), "{release:?}");
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_renewal_that_may_not_read_its_key_fails_without_losing_the_lease() {
+    for rule in ["-get", "-pttl"] {
+        let server = RedisServer::start().await.unwrap();
+        let node = RedisNode::open(&user(&server, &["~*", "+@all"]).await).unwrap();
+        let claim = Arc::new(Claim::new(["job".to_owned()].into(), "own"));
+        acquire_on(&node, &claim).await;
+        command(&server, &["ACL", "SETUSER", "locks", rule]).await;
+        let renewal = Request::Extend {
+            claim,
+            ttl: LONG_TTL,
+            token: FencingToken::new(1).unwrap(),
+        };
+        let error = ask(&node, renewal).await.unwrap_err();
+        assert_eq!(*error.cause(), Cause::Auth, "{rule}: {error}");
+    }
 }
 
 /// Shared values are sent once, and each operation still gets its own.

@@ -72,10 +72,10 @@ async fn a_short_wait_leaves_time_to_connect_while_one_of_two_sentinels_is_dead(
     let [alive, dead, _] = three_sentinels_of(&primary).await;
     let url = url_of([&alive, &dead]);
     dead.kill().await.unwrap();
-    for wait in ["0", "500ms"] {
-        let run = with_url(&url, &["run", "job", "--wait", wait, "--", "true"]);
-        assert_status(&output(run).await, 0);
-    }
+    // The long node timeout of other tests would cover that second.
+    let line = "run job --wait 100ms --node-timeout 500ms -- true";
+    let run = with_url(&url, &Vec::from_iter(line.split(' ')));
+    assert_status(&output(run).await, 0);
 }
 
 /// The first shard has the slot of `job`, and is the first host of the URL.

@@ -19,7 +19,7 @@ pub(super) struct Terms {
 /// How long a request tries.
 #[derive(Clone, Copy)]
 pub(crate) enum Patience {
-    /// One attempt, whatever its outcome.
+    /// Exactly one attempt.
     Once,
     /// One attempt, and a few more after a tie.
     Try,

@@ -23,7 +23,7 @@ pub(super) struct Tried<'a> {
     pub(super) failure: Failure,
 }
 
-/// Retries those of `tried` that ended in a tie, one after another. `tried` must not be empty.
+/// Retries the choices that ended in a tie, one after another. `tried` must not be empty.
 pub(super) async fn retry_ties(mut tried: Vec<Tried<'_>>) -> Result<Guard, LockError> {
     if !planted("ties-not-retried")
         && let Ok(Some(guard)) = timeout(RETRY_TIME, retry(&mut tried)).await

@@ -50,14 +50,14 @@ impl Tie {
     ) -> Option<Self> {
         let grants = verdict.tokens().count();
         let rivals = || verdict.responses.iter().filter_map(rival);
-        let rejections = rivals().count();
         let may_still_vote = match verdict.tally.outcome() {
             Outcome::Won => return None,
             Outcome::Lost => nodes.len() - verdict.tally.answered(),
             // The round has timed out, so the missing nodes are silent.
             Outcome::Pending => 0,
         };
-        if grants == 0 || rejections == 0 || grants + rejections + may_still_vote < nodes.quorum() {
+        // The grants alone are no quorum, so any round that passes this test has a rival.
+        if grants == 0 || grants + rivals().count() + may_still_vote < nodes.quorum() {
             return None;
         }
         if on_quorum(verdict.held().map(|(holder, _)| holder), nodes.len()).is_some() {

@@ -38,6 +38,15 @@ struct Contested {
     asked_at: Arc<Mutex<Vec<Instant>>>,
 }
 
+impl Contested {
+    fn new(name: &str) -> Self {
+        Self {
+            server: Arc::new(SimNode::new(name)),
+            asked_at: Arc::default(),
+        }
+    }
+}
+
 impl Node for Contested {
     fn name(&self) -> &str {
         self.server.name()
@@ -54,7 +63,7 @@ impl Node for Contested {
         let mut asked_at = self.asked_at.lock().unwrap();
         asked_at.push(Instant::now());
         let rejection = Reply::Held {
-            value: format!("rival {}", asked_at.len()).into_bytes(),
+            value: format!("rival {} on {}", asked_at.len(), self.name()).into_bytes(),
             remaining: Some(10 * SECOND),
         };
         tokio::spawn(async move {
@@ -71,13 +80,14 @@ impl Node for Contested {
 /// A node that never responds. It keeps its requests, because a dropped one fails.
 #[derive(Debug)]
 struct Silent {
+    name: &'static str,
     connection: ConnectionState,
     requests: Mutex<Vec<Responder>>,
 }
 
 impl Node for Silent {
     fn name(&self) -> &str {
-        "silent"
+        self.name
     }
 
     fn join(&self, _: &Peers) {}
@@ -99,6 +109,7 @@ impl Node for Silent {
 
 fn silent(connection: ConnectionState) -> Silent {
     Silent {
+        name: "silent",
         connection,
         requests: Mutex::default(),
     }
@@ -114,10 +125,7 @@ fn dead_node() -> SimNode {
 /// Its first node grants after `round_trip`, its second rejects, and `third` does not vote.
 async fn always_tied(round_trip: Duration, third: impl Node) -> (Redlock, Contested) {
     let network = SimNetwork::new().latency(round_trip / 2..=round_trip / 2);
-    let contested = Contested {
-        server: Arc::new(SimNode::new("contested")),
-        asked_at: Arc::default(),
-    };
+    let contested = Contested::new("contested");
     let builder = Redlock::builder().node(SimNode::new("free").over(network, 1));
     let builder = builder.node(contested.clone()).node(third).simulation(1);
     let redlock = builder.build().unwrap();
@@ -249,6 +257,43 @@ async fn try_lock_retries_a_tie_four_times_within_two_seconds_and_then_claims_no
         assert!(began.elapsed() <= round_trip + 2 * SECOND, "{round_trip:?}");
         let asked = contested.asked_at.lock().unwrap().len();
         assert!(attempts.contains(&asked), "{asked} at {round_trip:?}");
+    }
+}
+
+/// Each case has one more node, on which the rival is new every time.
+#[tokio::test(start_paused = true)]
+async fn a_split_is_not_reported_as_a_tie_without_a_grant_or_a_quorum_or_with_a_lasting_value() {
+    for (others, attempts, expected) in [
+        (&["contested", "dead"][..], 1, "is held"),
+        (&["free", "hung 1", "hung 2", "hung 3"], 1, "no quorum"),
+        (&["free", "held", "hung 1", "hung 2"], 5, "no quorum"),
+    ] {
+        let contested = Contested::new("first");
+        let mut builder = Redlock::builder().node(contested.clone()).simulation(1);
+        for &name in others {
+            let node = SimNode::new(name);
+            builder = match name {
+                "free" => builder.node(node),
+                "dead" => builder.node(dead_node()),
+                "contested" => builder.node(Contested::new(name)),
+                "held" => {
+                    let holder = process(std::slice::from_ref(&node), 7);
+                    drop(holder.lock("tied").hold_at_least(HOUR).await.unwrap());
+                    builder.node(node)
+                }
+                _ => builder.node(Silent {
+                    name,
+                    ..silent(ConnectionState::Up)
+                }),
+            };
+        }
+        let error = builder.build().unwrap().try_lock("tied").await.unwrap_err();
+        assert!(error.to_string().contains(expected), "{others:?}: {error}");
+        assert_eq!(
+            contested.asked_at.lock().unwrap().len(),
+            attempts,
+            "{others:?}"
+        );
     }
 }
 

@@ -77,7 +77,7 @@ const SQL_CLIENTS: Need = Need {
     packages: &["mariadb-client"],
     present: || on_path("mysql") && on_path("mysqldump"),
     replaceable: false,
-    needed_by: |test| test.is_in("system") && test.is_in("restore"),
+    needed_by: |test| test.is_in("system") && test.is_in("restore") || test.is_in("rebuilt_pair"),
 };
 
 const GALERA: Need = Need {

@@ -17,7 +17,7 @@ pub(crate) const SHORT_TARGETS: [&str; 6] = [
 ];
 
 /// The slow suite: tests that take long, and that few changes can break.
-const SLOW: [&str; 8] = [
+const SLOW: [&str; 9] = [
     // They test the chaos checks and the benches, and not the product.
     "package(=chaos) & test(/::planted::/)",
     "test(/^system::bench::/)",
@@ -26,6 +26,9 @@ const SLOW: [&str; 8] = [
     // Every order of late and repeated requests in the recipes. The long suite runs each recipe
     // once.
     "test(/^system::recipes::(late_recipe_requests|resending_any_earlier_request)/)",
+    // Two failovers of the manual's pair, with thousands of commits in between. The long suite
+    // runs one failover.
+    "test(/^checks::clusters::system::rebuilt_pair::/)",
     // The image, and the system of docker-compose.yml.
     "test(/^containers::compose::/)",
     // The other suites run these on MariaDB. The checks of the SQL statements run on MySQL for

@@ -1,6 +1,7 @@
 //! A sale goes on while the writing server of a cluster fails.
 
 mod mistakes;
+mod rebuild;
 mod sale;
 
 use std::time::{Duration, Instant};
@@ -116,6 +117,13 @@ mod system {
         #[tokio::test(flavor = "multi_thread")]
         async fn sales_continue_when_a_galera_node_is_killed_or_frozen() {
             the_sale_goes_on(Kind::Galera, &[Fault::Killed, Fault::Frozen]).await;
+        }
+    }
+
+    mod rebuilt_pair {
+        #[tokio::test(flavor = "multi_thread")]
+        async fn the_documented_failovers_and_rebuilds_lose_no_confirmed_order() {
+            super::rebuild::two_failovers_lose_no_order().await;
         }
     }
 

@@ -12,7 +12,7 @@ pub(crate) const ELECTION: Duration = Duration::from_secs(150);
 /// The pause before each question of a wait, because each needs a new connection.
 const PAUSE: Duration = Duration::from_millis(50);
 
-const MANUAL: &str = "stock/docs/clusters.md";
+pub(crate) const MANUAL: &str = "stock/docs/clusters.md";
 
 /// The set-ups of the manual.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,10 +102,8 @@ impl Cluster {
             let builder = settings("[mariadb]").arg(format!("--server-id={id}"));
             servers.push(builder.start().await.unwrap());
         }
-        let address = format!("'127.0.0.1', MASTER_PORT = {}", servers[0].port());
-        let follow = recipe("-- on the replica").replace("'db1', MASTER_PORT = 3306", &address);
         run(&servers[0], &recipe("-- on the primary")).await;
-        run(&servers[1], &follow).await;
+        follow(&servers[1], &servers[0]).await;
         let kind = Kind::Pair;
         Self { kind, servers }
     }
@@ -119,7 +117,7 @@ impl Cluster {
     /// as it commits.
     pub(crate) async fn fail_over(&self, failed: usize) -> usize {
         if self.kind == Kind::Pair {
-            let replica = &self.servers[1];
+            let replica = &self.servers[1 - failed];
             run(replica, &recipe("-- failover, step 1")).await;
             let is_applied = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE '%has read all relay log%'";
             eventually_within(ELECTION, async || finds(replica, is_applied).await).await;
@@ -155,6 +153,13 @@ impl Cluster {
             }
         }
     }
+}
+
+/// Makes a server of a pair the replica of the other one.
+pub(crate) async fn follow(replica: &SqlServer, primary: &SqlServer) {
+    let address = format!("'127.0.0.1', MASTER_PORT = {}", primary.port());
+    let statements = recipe("-- on the replica").replace("'db1', MASTER_PORT = 3306", &address);
+    run(replica, &statements).await;
 }
 
 /// The URL of the service's user, with these hosts.

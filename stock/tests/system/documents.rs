@@ -31,6 +31,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
         "checks/database/retention.rs",
     ),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
+    ("stock/docs/clusters.md", "sh", "checks/clusters/rebuild.rs"),
     ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
     ("stock/docs/deploying.md", "nginx", "nginx.rs"),
     ("stock/docs/deploying.md", "sql", "this file"),

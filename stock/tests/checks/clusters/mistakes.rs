@@ -6,7 +6,7 @@ use serde_json::json;
 use testkit::eventually_within;
 
 use self::pair::{Pair, Product, Replication};
-use crate::support::cluster::{ELECTION, run};
+use crate::support::cluster::{self, ELECTION, run};
 use crate::support::program::Service;
 
 const REPLICATES: &str = "it still replicates";
@@ -23,8 +23,11 @@ struct Instance {
 
 impl Instance {
     async fn start(pair: &Pair, has_grant: bool) -> Self {
-        let url = pair.url(has_grant);
-        let settings = [("DATABASE_URL", &*url), ("STOCK_REPOSITORY", "row-lock")];
+        Self::start_on(&pair.url(has_grant), has_grant).await
+    }
+
+    async fn start_on(url: &str, has_grant: bool) -> Self {
+        let settings = [("DATABASE_URL", url), ("STOCK_REPOSITORY", "row-lock")];
         Self {
             service: Service::start(&settings).await,
             read: 0,
@@ -214,6 +217,28 @@ mod system {
 
 mod containers {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_copy_of_the_primary_with_the_same_uuid_is_a_second_primary() {
+        let pair = Pair::start(Product::MySql, Replication::Asynchronous).await;
+        let (primary, copy) = (pair.primary(), pair.replica());
+        let copy_first = cluster::url([copy.server, primary.server]);
+        let mut instance = Instance::start_on(&copy_first, true).await;
+        instance.service.client.make(1, 100).await;
+        instance.sell("copied").await;
+        copy.until_order("copied").await;
+
+        pair.restart_replica_as_copy().await;
+        instance.until_primaries(2).await;
+        instance.sell("later").await;
+        assert!(primary.has_order("later").await && !copy.has_order("later").await);
+        let mut undecided = Instance::start_on(&copy_first, true).await;
+        undecided.until_logged("both take writes").await;
+
+        primary.server.kill().await.unwrap();
+        instance.until_logged("it came up writable").await;
+        assert_eq!(instance.try_to_sell("stale").await, 503);
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_writable_async_mysql_replica_gets_writes_only_once_promoted() {

@@ -55,6 +55,8 @@ pub(super) struct Setup {
     pub(super) access: Access,
     pub(super) purpose: Purpose,
     pub(super) mode: Mode,
+    /// The host in the URL. It tells a server from its copy, which has the same name.
+    pub(super) host: String,
     /// Is told which server each connection leads to.
     pub(super) setbacks: Setbacks,
 }
@@ -96,7 +98,9 @@ impl Setup {
             // it never sees outdated rows.
             connection.execute("SET wsrep_sync_wait = 7").await?;
         } else {
-            self.setbacks.note_server(status::server_name(&variables));
+            let name = status::server_name(&variables);
+            self.setbacks
+                .note_server(format!("{name} at {}", self.host));
         }
         if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
             // Switch this session to row-based logging, because InnoDB rejects writes under READ

@@ -12,6 +12,7 @@ use super::status::Status;
 use crate::store::db::rejections::{Latest, Rejections};
 use crate::store::db::setbacks::Setbacks;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
+use crate::store::db::url::address;
 use crate::store::{Access, StoreError};
 
 /// A connection that was used within this time is not tested. If it is closed all the same, its
@@ -51,6 +52,7 @@ impl Link {
                 access,
                 purpose,
                 mode,
+                host: address(options),
                 setbacks: setbacks.clone(),
             };
             Connections {

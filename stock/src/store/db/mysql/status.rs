@@ -22,8 +22,8 @@ const MEMBERS: &str = "SELECT MEMBER_STATE FROM performance_schema.replication_g
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) role: Role,
-    /// Servers with the same name can take writes side by side: they are nodes of one Galera
-    /// cluster, or one server.
+    /// The name of the server, or of its Galera cluster. It survives a restart, but a copy of the
+    /// server's disk can have it too.
     pub(super) name: String,
     /// Its group in Group Replication.
     pub(super) group: Option<String>,

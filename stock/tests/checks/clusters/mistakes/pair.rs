@@ -2,11 +2,14 @@
 
 use testkit::documents::Document;
 use testkit::{SqlServer, eventually_within};
+use tokio::process::Command;
 
 use crate::support::cluster::{self, Cluster, ELECTION, Kind, finds, recipe, run};
 
 /// A user of MySQL without the optional grant.
 const PLAIN_USER: &str = "plain";
+
+const UUID_FILE: &str = "/var/lib/mysql/auto.cnf";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Product {
@@ -91,6 +94,20 @@ impl Pair {
 
     pub(super) async fn restart_primary(&self) {
         self.servers[0].restart().await.unwrap();
+    }
+
+    /// Restarts MySQL's replica like a copy of the primary's disk: writable, detached, and with the
+    /// file that holds the primary's `server_uuid`.
+    pub(super) async fn restart_replica_as_copy(&self) {
+        let detach = "STOP REPLICA; RESET REPLICA ALL; SET PERSIST_ONLY read_only = OFF";
+        run(&self.servers[1], detach).await;
+        let [original, copy] = [0, 1].map(|host| self.servers[host].container_name().unwrap());
+        let script = format!(
+            "docker exec {original} cat {UUID_FILE} | docker exec -i {copy} tee {UUID_FILE} | grep uuid"
+        );
+        let copied = Command::new("sh").args(["-c", &script]).status().await;
+        assert!(copied.unwrap().success());
+        self.servers[1].restart().await.unwrap();
     }
 
     /// Lets the primary take writes. A replica that has lost it connects again at once.

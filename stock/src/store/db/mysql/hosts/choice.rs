@@ -10,7 +10,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::doubt::Doubt;
 use super::host::{Check, Host, Writing};
-use super::report::Replication;
+use super::report::{Origin, Replication};
 use crate::store::db::commits::{EntryId, RECENT_COMMITS};
 use crate::store::db::mysql::status::{Role, Status};
 
@@ -35,8 +35,8 @@ pub(super) enum Choice {
 pub(super) struct Chooser {
     hosts: Vec<Host>,
     choice: Option<Choice>,
-    /// The latest host that was chosen for writes, and its name.
-    last_writer: Option<(usize, String)>,
+    /// The latest host that was chosen for writes, and its origin.
+    last_writer: Option<(usize, Origin)>,
     /// Whether the chosen writer has taken writes at each check since it was chosen.
     is_settled: bool,
     /// The latest commits of this instance on `last_writer`.
@@ -112,10 +112,10 @@ impl Chooser {
     /// cluster is a rival. Without this confirmation, the other host could be the result of a
     /// normal failover.
     fn confirm(&mut self, writer: usize) {
-        let name = self.hosts[writer].writes_as().cloned();
+        let origin = self.hosts[writer].writes_as();
         for host in &mut self.hosts {
             match host.writes_as() {
-                Some(other) if Some(other) == name.as_ref() => host.trust(),
+                Some(other) if Some(&other) == origin.as_ref() => host.trust(),
                 Some(_) => host.rivals = BTreeSet::from([writer]),
                 None => {}
             }
@@ -133,7 +133,7 @@ impl Chooser {
             return;
         };
         match &choice {
-            Choice::Writer { host, status } => self.note_writer(*host, &status.name),
+            Choice::Writer { host, .. } => self.note_writer(*host),
             Choice::Neither(_) => self.note_tie(),
             Choice::Reader { .. } => {}
         }
@@ -141,12 +141,16 @@ impl Chooser {
     }
 
     /// Distrusts the hosts that lose against this writer, because they will lack its changes.
-    fn note_writer(&mut self, writer: usize, name: &str) {
-        if let Some((former, former_name)) = self.last_writer.replace((writer, name.to_owned()))
-            && former_name != name
-        {
-            self.hosts[former].is_former_primary = true;
-            self.commits.clear();
+    fn note_writer(&mut self, writer: usize) {
+        let Some(origin) = self.hosts[writer].writes_as() else {
+            return;
+        };
+        if let Some((former, former_origin)) = self.last_writer.replace((writer, origin.clone())) {
+            let has_restarted = former == writer && former_origin.name == origin.name;
+            if former_origin != origin && !has_restarted {
+                self.hosts[former].is_former_primary = true;
+                self.commits.clear();
+            }
         }
         for host in &mut self.hosts {
             host.has_new_entry = false;
@@ -167,32 +171,36 @@ impl Chooser {
     }
 
     /// The choice among the hosts that take writes. Of a Galera cluster, it is the first node that
-    /// is synced, or else the first donor.
+    /// is synced, or else the first donor. Any other writer keeps its place.
     fn writer(&self) -> Option<Choice> {
         let incumbent = self.incumbent();
         let writers: Vec<_> = self
             .candidates()
-            .filter(|(_, status)| incumbent.is_none_or(|name| *name == status.name))
+            .filter(|(host, _)| incumbent.is_none_or(|it| self.are_one(it, *host)))
             .collect();
-        let (first, first_status) = *writers.first()?;
-        let mut others = writers.iter();
-        if let Some((rival, _)) = others.find(|(_, status)| status.name != first_status.name) {
+        let (first, _) = *writers.first()?;
+        if let Some((rival, _)) = writers.iter().find(|(host, _)| !self.are_one(first, *host)) {
             return Some(Choice::Neither([first, *rival]));
         }
         let (host, status) = writers
             .into_iter()
             .filter(|(host, _)| incumbent.is_some() || self.doubt(*host).is_none())
-            .min_by_key(|(_, status)| status.is_donor)?;
+            .min_by_key(|(host, status)| {
+                if status.is_galera {
+                    status.is_donor
+                } else {
+                    incumbent != Some(*host)
+                }
+            })?;
         let status = status.clone();
         Some(Choice::Writer { host, status })
     }
 
-    /// The name of the last writer, if it takes writes and keeps its place against other hosts that
-    /// do.
-    fn incumbent(&self) -> Option<&String> {
-        let (writer, name) = self.last_writer.as_ref()?;
+    /// The last writer, if it takes writes and keeps its place against other hosts that do.
+    fn incumbent(&self) -> Option<usize> {
+        let (writer, _) = self.last_writer.as_ref()?;
         let keeps_place = self.writer_is_up() && (self.is_settled || self.may_return(*writer));
-        keeps_place.then_some(name)
+        keeps_place.then_some(*writer)
     }
 
     /// Whether the last writer can go on beside its rivals after an outage. It cannot if other
@@ -292,10 +300,16 @@ impl Chooser {
         matches!(self.last_writer, Some((writer, _)) if writer == host)
     }
 
-    /// Whether the last writer takes writes, and is still the same server.
+    fn are_one(&self, host: usize, other: usize) -> bool {
+        self.hosts[host].is_one_with(&self.hosts[other])
+    }
+
+    /// Whether the last writer takes writes, and is still the same server. It may have restarted.
     fn writer_is_up(&self) -> bool {
-        let mut writer = self.last_writer.iter();
-        writer.any(|(host, name)| self.hosts[*host].writes_as() == Some(name))
+        self.last_writer.as_ref().is_some_and(|(host, chosen)| {
+            let current = self.hosts[*host].writes_as();
+            current.is_some_and(|current| current.name == chosen.name)
+        })
     }
 
     /// The hosts that take writes, except for former primaries.

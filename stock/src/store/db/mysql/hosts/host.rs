@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::report::{Log, Replication, Report};
+use super::report::{Log, Origin, Replication, Report};
 use crate::store::db::commits::EntryId;
 use crate::store::db::mysql::status::{Role, Status};
 
@@ -105,16 +105,16 @@ impl Host {
         Some(&report.status)
     }
 
-    /// Its name, while it takes writes.
-    pub(super) fn writes_as(&self) -> Option<&String> {
-        let status = self.status()?;
-        (status.role == Role::Writer).then_some(&status.name)
+    /// Its origin, while it takes writes.
+    pub(super) fn writes_as(&self) -> Option<Origin> {
+        let report = self.report.as_ref().filter(|_| self.responds)?;
+        (report.status.role == Role::Writer).then(|| report.origin())
     }
 
     /// Whether both are nodes of one Galera cluster, or the same server, by their latest responses.
     pub(super) fn is_one_with(&self, other: &Self) -> bool {
         let mut both = self.report.iter().zip(&other.report);
-        both.any(|(this, that)| this.status.name == that.status.name)
+        both.any(|(this, that)| this.origin() == that.origin())
     }
 
     /// Whether it replicates, and `other` did not. In a ring of two both replicate, so neither

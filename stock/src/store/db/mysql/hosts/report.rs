@@ -18,6 +18,10 @@ const APPLIERS_OF_MARIADB: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
 const APPLIERS_OF_MYSQL: &str =
     "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'";
 
+/// Tells a server's process from others. A UUID ends with a number that the server draws at random
+/// after each start, and with the hardware address of its machine.
+const PROCESS: &str = "SELECT RIGHT(UUID(), 17)";
+
 /// Each read of the log has a time limit, so that a host with a locked table does not count as
 /// silent.
 const ENTRIES: &str = concat!(
@@ -31,9 +35,19 @@ const RECORDS: &str = concat!(select_within!(short), "id FROM product_stocks");
 #[derive(Debug, Clone)]
 pub(super) struct Report {
     pub(super) status: Status,
+    /// See [`PROCESS`]. `None` for a Galera node.
+    pub(super) process: Option<String>,
     pub(super) replication: Replication,
     /// `None` if the log was not read, or cannot be read now.
     pub(super) log: Option<Log>,
+}
+
+/// Hosts with the same origin have the same changes, so they can take writes side by side. They are
+/// nodes of one Galera cluster, or two addresses of one running server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Origin {
+    pub(super) name: String,
+    process: Option<String>,
 }
 
 /// Whether a host that takes writes also applies the changes of another server.
@@ -60,6 +74,11 @@ impl Report {
     /// Reads all but the log.
     pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
         let status = Status::of(connection).await?;
+        let process = if status.is_galera {
+            None
+        } else {
+            Some(connection.fetch_one(PROCESS).await?.try_get_unchecked(0)?)
+        };
         let replication = if status.role == Role::Writer && !status.is_galera {
             unless_rejected(replication(connection, &status).await)?
         } else {
@@ -67,9 +86,17 @@ impl Report {
         };
         Ok(Self {
             status,
+            process,
             replication: replication.unwrap_or_default(),
             log: None,
         })
+    }
+
+    pub(super) fn origin(&self) -> Origin {
+        Origin {
+            name: self.status.name.clone(),
+            process: self.process.clone(),
+        }
     }
 
     /// Reads the newest log entry, and looks for the `wanted` ones.

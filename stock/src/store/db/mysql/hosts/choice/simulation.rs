@@ -30,6 +30,8 @@ enum Event {
     Stop,
     StartReadOnly,
     StartWritable,
+    /// The host is rebuilt from a snapshot of the primary's disk, and starts writable.
+    StartAsCopy,
     MakeReadOnly,
     MakeWritable,
     Detach,
@@ -37,7 +39,7 @@ enum Event {
 }
 
 /// The events with their weights.
-const EVENTS: [(Event, u32); 12] = [
+const EVENTS: [(Event, u32); 13] = [
     (Event::Check, 16),
     (Event::Settle, 3),
     (Event::Replicate, 3),
@@ -46,6 +48,7 @@ const EVENTS: [(Event, u32); 12] = [
     (Event::Stop, 2),
     (Event::StartReadOnly, 2),
     (Event::StartWritable, 1),
+    (Event::StartAsCopy, 1),
     (Event::MakeReadOnly, 2),
     (Event::MakeWritable, 4),
     (Event::Detach, 2),
@@ -91,11 +94,12 @@ impl World {
             Event::Stop => self.stop(host),
             Event::StartReadOnly => self.start(host, true),
             Event::StartWritable => self.start(host, false),
+            Event::StartAsCopy if host != self.primary => self.start_as_copy(host),
             Event::MakeReadOnly => server.is_read_only = true,
             Event::MakeWritable => server.is_read_only = false,
             Event::Detach => server.source = None,
             Event::FollowPrimary if host != self.primary => server.source = Some(self.primary),
-            Event::OtherSale | Event::FollowPrimary => {}
+            Event::OtherSale | Event::StartAsCopy | Event::FollowPrimary => {}
         }
     }
 

@@ -4,7 +4,8 @@
 //! silent for the grace. `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is
 //! joining, and `H` a node of another cluster. `F` takes writes and replicates, and `U` takes
 //! writes and does not show whether it replicates. Their logs are empty. `A` and `B` are like `W`,
-//! and have one entry each. The log of `?` cannot be read.
+//! and have one entry each. The log of `?` cannot be read. Each `S` is an address of one server,
+//! and `C` has its name but is another process: a copy, or that server after a restart.
 
 use super::*;
 use crate::domain::request::RequestId;
@@ -22,6 +23,7 @@ fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
     let (role, name) = match letter {
         'W' | 'F' | 'U' | 'A' | 'B' | '?' => (Role::Writer, host.to_string()),
         'r' => (Role::ReadOnly, host.to_string()),
+        'S' | 'C' => (Role::Writer, "S".to_owned()),
         'G' | 'H' => (Role::Writer, letter.to_string()),
         'd' => (Role::Writer, "G".to_owned()),
         'j' => (Role::NotSynced, "G".to_owned()),
@@ -47,8 +49,9 @@ fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
             is_galera,
             is_donor: letter == 'd',
         },
+        process: (!is_galera).then(|| (letter == 'C').to_string()),
         replication: match letter {
-            'W' | 'A' | 'B' | '?' => Replication::Stopped,
+            'W' | 'A' | 'B' | '?' | 'S' | 'C' => Replication::Stopped,
             'F' => Replication::Running,
             _ => Replication::Unknown,
         },
@@ -254,6 +257,22 @@ fn galera_instances_settle_on_the_first_synced_node() {
         ("-GG", "write 1"),
         ("HGG", "write 1"),
     ]);
+}
+
+#[test]
+fn two_addresses_of_a_server_count_as_one_host_but_a_copy_of_it_does_not() {
+    assert_history(&[
+        ("SS", "write 0"),
+        ("-S", "write 1"),
+        ("SS", "write 1"),
+        ("S-", "write 0"),
+        ("--", "write 0"),
+        ("-C", "write 1"),
+        ("CC", "write 1"),
+        ("C-", "write 0"),
+    ]);
+    assert_history(&[("-S", "write 1"), ("CS", "write 1"), ("Cx", "write 1")]);
+    assert_history(&[("CS", "neither [0, 1]"), ("rS", "write 1")]);
 }
 
 #[test]

@@ -5,6 +5,15 @@ use crate::store::db::commits::EntryId;
 use crate::store::db::mysql::hosts::report::{Log, Replication, Report};
 use crate::store::db::mysql::status::{Role, Status};
 
+/// How a server presents itself. A repair does not change that.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Identity {
+    /// A copy has the name of its original.
+    pub(super) name: usize,
+    /// Each start gets a new number.
+    pub(super) process: usize,
+}
+
 #[derive(Debug, Clone)]
 pub(super) struct Server {
     pub(super) is_up: bool,
@@ -58,7 +67,7 @@ impl Server {
     }
 
     /// Its response to a check.
-    pub(super) fn report(&self, name: usize, wanted: &[EntryId], has_grant: bool) -> Report {
+    pub(super) fn report(&self, id: Identity, wanted: &[EntryId], has_grant: bool) -> Report {
         let found = wanted.iter().take_while(|entry| self.log.contains(entry));
         let found = Vec::from_iter(found.cloned());
         Report {
@@ -68,11 +77,12 @@ impl Server {
                 } else {
                     Role::Writer
                 },
-                name: name.to_string(),
+                name: id.name.to_string(),
                 group: None,
                 is_galera: false,
                 is_donor: false,
             },
+            process: Some(id.process.to_string()),
             replication: match self.source {
                 _ if self.is_read_only || !has_grant => Replication::Unknown,
                 Some(_) => Replication::Running,

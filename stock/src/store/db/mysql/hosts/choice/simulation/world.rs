@@ -1,7 +1,7 @@
 //! Some servers, an instance that checks them, and an observer who judges each move of the
 //! instance.
 
-use super::server::Server;
+use super::server::{Identity, Server};
 use crate::store::db::commits::EntryId;
 use crate::store::db::mysql::hosts::choice::{Choice, Chooser};
 use crate::store::db::mysql::hosts::host::Check;
@@ -11,6 +11,7 @@ const GRACE: u32 = 4;
 
 pub(super) struct World {
     pub(super) servers: Vec<Server>,
+    identities: Vec<Identity>,
     /// Whether the instance may see the replication.
     pub(super) has_grant: bool,
     chooser: Chooser,
@@ -46,12 +47,17 @@ impl World {
     pub(super) fn new(hosts: usize, has_grant: bool) -> Self {
         let mut servers = vec![Server::replica_of(0, Vec::new()); hosts];
         servers[0] = Server::primary(Vec::new());
+        let identity = |host| Identity {
+            name: host,
+            process: host,
+        };
         let reports = servers.iter().enumerate();
-        let reports = reports.map(|(host, server)| server.report(host, &[], has_grant));
+        let reports = reports.map(|(host, server)| server.report(identity(host), &[], has_grant));
         Self {
             chooser: Chooser::new(reports.map(Check::Responded)),
             monitors: servers.iter().map(|_| Monitor::default()).collect(),
             servers,
+            identities: (0..hosts).map(identity).collect(),
             has_grant,
             primary: 0,
             seen: Vec::new(),
@@ -96,6 +102,7 @@ impl World {
     pub(super) fn stop(&mut self, host: usize) {
         self.servers[host].is_up = false;
         self.monitors[host].is_broken = true;
+        self.identities[host].process += self.servers.len();
     }
 
     /// Starts or restarts a server, with this `read_only` in its settings.
@@ -103,6 +110,12 @@ impl World {
         self.stop(host);
         self.servers[host].is_up = true;
         self.servers[host].is_read_only = is_read_only;
+    }
+
+    pub(super) fn start_as_copy(&mut self, host: usize) {
+        self.stop(host);
+        self.servers[host] = Server::primary(self.servers[self.primary].log.clone());
+        self.identities[host].name = self.identities[self.primary].name;
     }
 
     /// Lets the replicas catch up, and checks all hosts until a stopped one counts as stopped.
@@ -123,7 +136,11 @@ impl World {
         monitor.failures = if responds { 0 } else { monitor.failures + 1 };
         monitor.latest = responds.then(|| server.clone());
         let check = match monitor.failures {
-            0 => Check::Responded(server.report(host, &monitor.wanted, self.has_grant)),
+            0 => Check::Responded(server.report(
+                self.identities[host],
+                &monitor.wanted,
+                self.has_grant,
+            )),
             GRACE.. => Check::Stopped,
             _ => Check::Failed,
         };
@@ -159,9 +176,14 @@ impl World {
     }
 
     fn judge_move(&mut self, host: usize) {
+        let story = &self.story;
+        let left = self.monitors[self.primary].latest.as_ref();
+        assert!(
+            !left.is_some_and(Server::takes_writes),
+            "host {host} has replaced a working primary: {story:#?}"
+        );
         let monitor = &mut self.monitors[host];
         let target = monitor.latest.as_ref().unwrap();
-        let story = &self.story;
         if std::mem::take(&mut monitor.was_beside_primary) {
             let has_all = self.seen.iter().all(|entry| target.log.contains(entry));
             assert!(has_all, "host {host} lacks a change: {story:#?}");

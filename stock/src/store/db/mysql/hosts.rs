@@ -19,7 +19,7 @@ use sqlx::mysql::MySqlConnectOptions;
 use tokio::sync::watch;
 
 use self::choice::{Choice, Chooser};
-use self::doubt::{DEMOTE, Doubt};
+use self::doubt::{DEMOTE, Doubt, advice};
 use self::host::Check;
 use self::monitor::Monitor;
 use super::Chosen;
@@ -103,10 +103,8 @@ impl Hosts {
             tracing::warn!(
                 host = address(&self.pools.hosts[host]),
                 reason = %doubt,
-                "a second host takes writes, and is not used. If it is a replica or outdated, {DEMOTE}. \
-                 If the primary is down, start it again. To use this host instead, and lose the changes \
-                 that it lacks, stop the primary and the replication, and make this host read-only \
-                 for two seconds"
+                "a second host takes writes, and is not used. {}",
+                advice(primaries)
             );
         }
     }

@@ -6,6 +6,27 @@ use std::fmt;
 pub(super) const DEMOTE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
     semi-synchronous primary, where that statement would hang";
 
+/// How an operator makes instances trust a host.
+const PROMOTE: &str = "stop any replication on this host, and make it read-only for two seconds; \
+    the changes that it lacks are then lost";
+
+/// What to do about a host that is not used, while so many hosts take writes. If it is the only
+/// one, it may well be the true primary, so the advice does not begin with demoting it.
+pub(super) fn advice(primaries: u32) -> String {
+    if primaries > 1 {
+        format!(
+            "If it is a replica or outdated, {DEMOTE}. To use this host instead, stop the other \
+             one. Then {PROMOTE}"
+        )
+    } else {
+        format!(
+            "If you have stopped the other host because it is outdated, or if it is lost, \
+             {PROMOTE}. Otherwise start the primary again. If this host is a replica or outdated, \
+             {DEMOTE}"
+        )
+    }
+}
+
 /// Why a host that takes writes is not used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Doubt {

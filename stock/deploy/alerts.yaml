@@ -20,7 +20,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot write to the database: it is read-only, locked, or finishes no commit without its replica"
+          summary: "{{ $labels.instance }} cannot write to the database: it is read-only, full or locked, or finishes no commit without its replica"
       - alert: StockDatabaseHasSeveralPrimaries
         expr: max(stock_database_primaries) > 1
         # Longer than a switchover.

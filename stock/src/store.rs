@@ -163,7 +163,7 @@ pub(crate) async fn open_for_reading(url: &DatabaseUrl) -> Result<Arc<Store>, St
         return open(url).await;
     };
     let pool = db::sqlite::open_read_only(file).await?;
-    let pools = [pool.clone(), pool].map(Pool::Sqlite);
+    let pools = Pool::of_sqlite([pool.clone(), pool]);
     Ok(with_pools(url, pools, Setbacks::default()))
 }
 
@@ -183,7 +183,8 @@ fn with_pools(url: &DatabaseUrl, pools: [Pool; 2], setbacks: Setbacks) -> Arc<St
 /// A record, and the sums of its log and its holds, at one moment. `None` if there is no such
 /// record.
 pub async fn audit(store: &Store, key: StockKey) -> Result<Option<Audit>, StoreError> {
-    let mut transaction = store.begin().await?;
+    let session = store.begin().await?.session.only_reading();
+    let mut transaction = Transaction { session };
     let Some(row) = transaction.lock_rows(&[key]).await?.pop() else {
         transaction.rollback().await;
         return Ok(None);
@@ -236,7 +237,7 @@ impl Store {
     pub(crate) fn identity(&self) -> Option<String> {
         match &self.reads {
             Pool::MySql(server) => server.identity(),
-            Pool::Sqlite(_) => Some(self.url.to_string()),
+            Pool::Sqlite(..) => Some(self.url.to_string()),
         }
     }
 
@@ -303,7 +304,7 @@ impl Store {
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.transactions {
             Pool::MySql(server) => mysql::expiry_lock(&server.pool()?).await,
-            Pool::Sqlite(_) => Ok(Some(DatabaseLock(None))),
+            Pool::Sqlite(..) => Ok(Some(DatabaseLock(None))),
         }
     }
 
@@ -312,7 +313,7 @@ impl Store {
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
         match &self.reads {
             Pool::MySql(server) => mysql::durability_warnings(&server.pool()?).await,
-            Pool::Sqlite(_) => Ok(Vec::new()),
+            Pool::Sqlite(..) => Ok(Vec::new()),
         }
     }
 

@@ -146,7 +146,7 @@ const METRICS: &[Metric] = &[
         name: "stock_database_writable",
         kind: Kind::Gauge,
         labels: "",
-        help: "1 if the host in use accepts writes and finishes commits, else 0; on SQLite, 1 if the file can be read",
+        help: "1 if the host in use accepts writes, has space and finishes commits, else 0; on SQLite, 1 if the file can be read and has space",
     },
     Metric {
         name: "stock_schema_is_newer",

@@ -140,11 +140,20 @@ async fn check_parts(instance: &Instance) -> Condition {
     }
 }
 
-/// The problem of a database that rejects writes, or finishes none. Reads may work all the same.
+/// The problem of a database that rejects writes, is full, or finishes no commit. Reads may work
+/// all the same.
 async fn writes(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
     match timeout(TIME_LIMIT, store.try_to_write()).await {
         Ok(Err(error)) => return Some(Fault::of_error("database", store.url(), &error.into())),
+        Ok(Ok(())) if store.is_full() => {
+            return Some(Fault {
+                why: format!("database: {}", Code::StoreFull.name()),
+                cause: format!("{}: the latest write has found no space", store.url()),
+                retry_after: Duration::from_secs(1),
+                effect: Effect::NoWrites,
+            });
+        }
         Ok(Ok(())) if !store.commits_hang() => return None,
         Ok(Ok(())) | Err(_) => {}
     }

@@ -106,6 +106,12 @@ impl StoreError {
         }
     }
 
+    /// The error for a server that has `read_only` set, but would let this user write.
+    pub(super) fn read_only() -> Self {
+        let reason = "the server is running with read_only = ON".to_owned();
+        Self::ReadOnly(Arc::new(Driver::InvalidArgument(reason)))
+    }
+
     /// Whether a statement took longer than it was allowed to. Unlike after other conflicts, its
     /// transaction continues.
     pub(super) fn is_statement_timeout(&self) -> bool {

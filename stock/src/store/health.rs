@@ -5,7 +5,6 @@ use std::time::Duration;
 use metrics::gauge;
 use tokio::time::{sleep, timeout};
 
-use super::db::commits::Commits;
 use super::db::url::address;
 use super::{DatabaseUrl, Store, StoreError};
 
@@ -36,7 +35,7 @@ impl Store {
                 gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
                 gauge!("stock_database_primaries").set(f64::from(checked.is_ok()));
             }
-            let is_writable = checked.is_ok() && !self.commits_hang();
+            let is_writable = checked.is_ok() && !self.commits_hang() && !self.is_full();
             gauge!("stock_database_writable").set(f64::from(is_writable));
             self.until_next_check().await;
         }
@@ -44,43 +43,45 @@ impl Store {
 
     /// Whether the server accepts statements, but finishes no commit.
     pub(crate) fn commits_hang(&self) -> bool {
-        self.transactions
-            .commits()
-            .is_some_and(Commits::are_hanging)
+        self.transactions.commits().are_hanging()
+    }
+
+    /// Whether the latest write has found no space.
+    pub(crate) fn is_full(&self) -> bool {
+        self.transactions.commits().lack_space()
     }
 
     /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that
     /// commits finish.
     async fn check_writes(&self) -> Result<(), StoreError> {
-        let Some(commits) = self.transactions.commits() else {
-            // Only read from SQLite, where a write would have to wait behind the real writes.
-            return self.agreed_lock_nodes().await.map(drop);
-        };
-        self.try_to_write().await?;
-        if commits.needs_trial() {
-            if self.trial_hangs().await {
-                commits.note_hanging_trial();
-            } else {
-                commits.note_finished_trial();
+        if matches!(self.url, DatabaseUrl::Sqlite(_)) {
+            // Only read from a working SQLite, where a write would wait behind the real writes.
+            self.agreed_lock_nodes().await?;
+            if !self.is_full() && !self.commits_hang() {
+                return Ok(());
             }
+        }
+        self.try_to_write().await?;
+        if self.transactions.commits().needs_trial() {
+            self.make_trial().await;
         }
         Ok(())
     }
 
-    /// Whether a trial commit does not finish, or waits in vain behind an earlier trial. Other
+    /// A trial hangs if it does not finish, or waits in vain behind an earlier trial. Most other
     /// errors do not count, because orders need no right on the table of the trial.
-    async fn trial_hangs(&self) -> bool {
+    async fn make_trial(&self) {
+        let commits = self.transactions.commits();
         match timeout(COMMIT_TIMEOUT, self.try_commit()).await {
-            Ok(committed) => committed.is_err_and(|error| error.is_lock_timeout()),
-            Err(_) => true,
+            Err(_) => commits.note_hanging_trial(),
+            Ok(Err(error)) if error.is_lock_timeout() => commits.note_hanging_trial(),
+            Ok(Err(StoreError::Full(_))) => commits.note_full(),
+            Ok(_) => commits.note_finished_trial(),
         }
     }
 
     async fn until_next_check(&self) {
-        let Some(commits) = self.transactions.commits() else {
-            return sleep(CHECK_INTERVAL).await;
-        };
-        let slow = timeout(CHECK_INTERVAL, commits.until_slow());
+        let slow = timeout(CHECK_INTERVAL, self.transactions.commits().until_slow());
         let _ = tokio::join!(slow, sleep(MIN_CHECK_INTERVAL));
     }
 }

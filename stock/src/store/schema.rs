@@ -58,7 +58,7 @@ impl Store {
                 Err(StoreError::ReadOnly(_)) if first.is_none() => Ok(()),
                 migrated => migrated,
             },
-            Pool::Sqlite(pool) => sqlite::migrate(pool, first).await,
+            Pool::Sqlite(pool, _) => sqlite::migrate(pool, first).await,
         }
     }
 
@@ -79,9 +79,10 @@ impl Store {
         if let Pool::MySql(..) = &self.transactions {
             // Use a connection of the read pool, because all write connections may be waiting for
             // locked rows.
-            let mut session = self.reads.session().await?;
-            session.execute(Statement::new(&TRY_TO_WRITE, [])).await?;
-            session.back();
+            let session = self.reads.session().await?;
+            session
+                .write_alone(Statement::new(&TRY_TO_WRITE, []))
+                .await?;
         }
         Ok(())
     }
@@ -95,7 +96,7 @@ impl Store {
         }
         let migrator = match &self.transactions {
             Pool::MySql(..) => &migrations::MYSQL,
-            Pool::Sqlite(_) => &migrations::SQLITE,
+            Pool::Sqlite(..) => &migrations::SQLITE,
         };
         let known: Vec<_> = migrator
             .iter()

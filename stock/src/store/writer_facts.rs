@@ -72,10 +72,7 @@ impl Store {
             }
             // Run the statement with autocommit, so that an instance that freezes cannot keep the
             // row locked.
-            let mut session = self.reads.session().await?;
-            session.execute(raise).await?;
-            session.back();
-            Ok(())
+            self.reads.session().await?.write_alone(raise).await
         };
         let values = [value];
         self.shared

@@ -41,6 +41,17 @@ impl Service {
         Self::in_new_folder(shell, settings).await
     }
 
+    /// The same for a service whose working folder is a file system of this size, such as `2m`.
+    /// Other processes reach that folder as `/proc/PID/cwd`.
+    pub(crate) async fn start_on_disk(size: &str) -> Self {
+        let mut shell = Command::new("/usr/bin/unshare");
+        let script =
+            format!(r#"mount -t tmpfs -o size={size} none "$PWD" && cd "$PWD" && exec "$@""#);
+        shell.args(["--map-root-user", "--mount"]);
+        shell.args(["/bin/sh", "-c", &script, "sh", STOCK]);
+        Self::in_new_folder(shell, &[]).await
+    }
+
     /// Starts the service in a folder of the test. By default, it does not drain after SIGTERM.
     pub(crate) async fn start_in(folder: &TempDir, settings: &[(&str, &str)]) -> Self {
         let mut command = StockServer::command(STOCK);

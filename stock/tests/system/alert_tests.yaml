@@ -150,7 +150,7 @@ tests:
         alertname: StockDatabaseRejectsWrites
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "a cannot write to the database: it is read-only, locked, or finishes no commit without its replica" }
+            exp_annotations: { summary: "a cannot write to the database: it is read-only, full or locked, or finishes no commit without its replica" }
   - name: one commit is slow, and later the semi-synchronous replica is lost
     interval: 1m
     input_series:
@@ -168,7 +168,7 @@ tests:
         alertname: StockDatabaseRejectsWrites
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "a cannot write to the database: it is read-only, locked, or finishes no commit without its replica" }
+            exp_annotations: { summary: "a cannot write to the database: it is read-only, full or locked, or finishes no commit without its replica" }
   - name: one lock node of three fails, and later a second one
     interval: 1m
     input_series:

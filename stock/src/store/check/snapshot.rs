@@ -100,7 +100,7 @@ impl Snapshot {
     pub(super) async fn open(store: &Store, schema: u64) -> Result<Self, StoreError> {
         let begin = match store.reads {
             Pool::MySql(_) => BEGIN.mysql,
-            Pool::Sqlite(_) => BEGIN.sqlite,
+            Pool::Sqlite(..) => BEGIN.sqlite,
         };
         let mut session = store.reads.session().await?;
         session.text(begin.to_owned()).await?;

@@ -1,5 +1,5 @@
-//! What the transactions of this process show about a MySQL or MariaDB server: which changes it has
-//! confirmed, and whether its commits finish.
+//! What the transactions of this process show about the database: which changes it has confirmed,
+//! whether its commits finish, and whether it has space.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::domain::request::RequestId;
 /// enough. But the responses to simultaneous commits arrive in any order.
 pub(super) const RECENT_COMMITS: usize = 64;
 
-/// How long a commit proves that commits finish.
+/// How long a commit proves that commits finish, and a failed write that the disk is full.
 const PROOF_LASTS: Duration = Duration::from_secs(60);
 
 /// Identifies a log entry on any host. The request id tells it from another host's own change of
@@ -65,6 +65,9 @@ enum Health {
     Finished(Instant),
     /// The latest trial commit did not finish.
     Hanging,
+    /// A write has found no space at this time. A small write, such as a trial commit, may still
+    /// fit. So only a commit with a log entry ends this state at once.
+    Full(Instant),
 }
 
 impl Commits {
@@ -82,10 +85,15 @@ impl Commits {
     /// one that hangs.
     pub(super) fn note_slow(&self) {
         let mut state = self.0.state.lock();
-        if state.health != Health::Hanging {
+        if let Health::Finished(_) = state.health {
             state.health = Health::Unknown;
         }
         self.0.slow.notify_one();
+    }
+
+    /// Notes that a write has failed for lack of space.
+    pub(in crate::store) fn note_full(&self) {
+        self.0.state.lock().health = Health::Full(Instant::now());
     }
 
     /// Returns the recent commits since the previous call.
@@ -102,13 +110,17 @@ impl Commits {
     /// Whether only a trial commit can tell if commits finish.
     pub(in crate::store) fn needs_trial(&self) -> bool {
         match self.0.state.lock().health {
-            Health::Finished(at) => at.elapsed() >= PROOF_LASTS,
+            Health::Finished(at) | Health::Full(at) => at.elapsed() >= PROOF_LASTS,
             Health::Unknown | Health::Hanging => true,
         }
     }
 
     pub(in crate::store) fn note_finished_trial(&self) {
-        self.0.state.lock().health = Health::Finished(Instant::now());
+        let mut state = self.0.state.lock();
+        // A real write may have found no space during the trial.
+        if !matches!(state.health, Health::Full(at) if at.elapsed() < PROOF_LASTS) {
+            state.health = Health::Finished(Instant::now());
+        }
     }
 
     pub(in crate::store) fn note_hanging_trial(&self) {
@@ -118,6 +130,11 @@ impl Commits {
     /// Whether the latest trial did not finish, and no commit has finished since.
     pub(in crate::store) fn are_hanging(&self) -> bool {
         self.0.state.lock().health == Health::Hanging
+    }
+
+    /// Whether a write has found no space, and none has succeeded since.
+    pub(in crate::store) fn lack_space(&self) -> bool {
+        matches!(self.0.state.lock().health, Health::Full(_))
     }
 
     /// Resolves when a transaction has been slow since the previous call.
@@ -170,6 +187,23 @@ mod tests {
         assert!(commits.needs_trial() && commits.are_hanging());
         commits.note(entry(2));
         assert!(!commits.needs_trial() && !commits.are_hanging());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_full_disk_counts_until_a_real_commit_or_a_trial_a_minute_later() {
+        let commits = Commits::default();
+        commits.note_full();
+        commits.note_slow();
+        commits.note_finished_trial();
+        advance(59 * SECOND).await;
+        assert!(commits.lack_space() && !commits.needs_trial());
+        advance(SECOND).await;
+        assert!(commits.lack_space() && commits.needs_trial());
+        commits.note_finished_trial();
+        assert!(!commits.lack_space());
+        commits.note_full();
+        commits.note(entry(1));
+        assert!(!commits.lack_space());
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use sqlx::sqlite::SqlitePool;
 
-#[cfg(feature = "service")]
 use super::commits::Commits;
 use super::session::Session;
 use super::setbacks::Setbacks;
@@ -14,7 +13,7 @@ use crate::store::{Access, StoreError};
 #[derive(Debug)]
 pub(in crate::store) enum Pool {
     MySql(mysql::Server),
-    Sqlite(SqlitePool),
+    Sqlite(SqlitePool, Commits),
 }
 
 impl Pool {
@@ -26,8 +25,13 @@ impl Pool {
     ) -> Result<[Self; 2], StoreError> {
         Ok(match url {
             DatabaseUrl::MySql(url) => mysql::open(url, access, setbacks).await?.map(Self::MySql),
-            DatabaseUrl::Sqlite(url) => sqlite::open(url).await?.map(Self::Sqlite),
+            DatabaseUrl::Sqlite(url) => Self::of_sqlite(sqlite::open(url).await?),
         })
+    }
+
+    pub(in crate::store) fn of_sqlite(pools: [SqlitePool; 2]) -> [Self; 2] {
+        let commits = Commits::default();
+        pools.map(|pool| Self::Sqlite(pool, commits.clone()))
     }
 
     /// A free connection.
@@ -39,16 +43,17 @@ impl Pool {
                 let (connection, connections) = Box::pin(server.acquire()).await?;
                 Session::mysql(connection, connections, server.commits.clone())
             }
-            Self::Sqlite(pool) => Session::sqlite(Box::pin(pool.acquire()).await?),
+            Self::Sqlite(pool, commits) => {
+                Session::sqlite(Box::pin(pool.acquire()).await?, commits.clone())
+            }
         })
     }
 
-    /// `None` for SQLite, whose commits wait for no other server.
     #[cfg(feature = "service")]
-    pub(in crate::store) fn commits(&self) -> Option<&Commits> {
+    pub(in crate::store) fn commits(&self) -> &Commits {
         match self {
-            Self::MySql(server) => Some(&server.commits),
-            Self::Sqlite(_) => None,
+            Self::MySql(server) => &server.commits,
+            Self::Sqlite(_, commits) => commits,
         }
     }
 
@@ -56,7 +61,7 @@ impl Pool {
     pub(in crate::store) fn size(&self) -> usize {
         let size = match self {
             Self::MySql(server) => server.size(),
-            Self::Sqlite(pool) => pool.options().get_max_connections(),
+            Self::Sqlite(pool, _) => pool.options().get_max_connections(),
         };
         size as usize
     }
@@ -64,7 +69,7 @@ impl Pool {
     pub(in crate::store) async fn close(&self) {
         match self {
             Self::MySql(server) => server.close().await,
-            Self::Sqlite(pool) => pool.close().await,
+            Self::Sqlite(pool, _) => pool.close().await,
         }
     }
 }

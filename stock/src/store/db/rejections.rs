@@ -33,10 +33,12 @@ impl Rejections {
     const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
 
     pub(super) fn note(&self, error: &StoreError) {
-        let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else {
-            return;
+        let is_rejection = match error {
+            StoreError::ReadOnly(_) => true,
+            StoreError::Unavailable(source) => source.as_database_error().is_some(),
+            _ => false,
         };
-        if source.as_database_error().is_some() && !self.0.is_within(Self::REPLACEMENT_INTERVAL) {
+        if is_rejection && !self.0.is_within(Self::REPLACEMENT_INTERVAL) {
             self.0.set();
         }
     }

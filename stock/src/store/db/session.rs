@@ -19,13 +19,19 @@ use self::watch::Watch;
 use super::commits::{Commits, EntryId};
 use super::mysql::Connections;
 use super::row::Row;
-use super::statement::Statement;
+use super::statement::{Sql, Statement};
 use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use super::{literals, sqlite};
 use crate::store::StoreError;
 
 /// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
 const BEGIN: &str = "BEGIN;SAVEPOINT begun";
+
+/// Finds a row if the server is read-only. The server itself does not stop an administrator, who
+/// would keep selling on a demoted primary. The variable is a number or a word, depending on the
+/// version.
+const READ_ONLY: Sql =
+    Sql::same("SELECT 1 FROM DUAL WHERE CONCAT(@@read_only) NOT IN ('0', 'OFF')");
 
 /// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error,
 /// as MariaDB does in a Galera cluster. The later statements then belong to a new transaction,
@@ -47,12 +53,13 @@ enum Driver {
 pub(in crate::store) struct Session {
     driver: Driver,
     is_transaction: bool,
+    /// Whether the transaction fails on a read-only server.
+    needs_writable_server: bool,
     /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first
     /// one.
     is_used: bool,
     is_reusable: bool,
-    /// `None` for SQLite.
-    commits: Option<Commits>,
+    commits: Commits,
     /// A log entry that the transaction writes.
     entry: Option<EntryId>,
 }
@@ -63,17 +70,18 @@ impl Session {
         server: Connections,
         commits: Commits,
     ) -> Self {
-        Self::new(Driver::MySql(connection, server), Some(commits))
+        Self::new(Driver::MySql(connection, server), commits)
     }
 
-    pub(super) fn sqlite(connection: PoolConnection<Sqlite>) -> Self {
-        Self::new(Driver::Sqlite(connection), None)
+    pub(super) fn sqlite(connection: PoolConnection<Sqlite>, commits: Commits) -> Self {
+        Self::new(Driver::Sqlite(connection), commits)
     }
 
-    fn new(driver: Driver, commits: Option<Commits>) -> Self {
+    fn new(driver: Driver, commits: Commits) -> Self {
         Self {
             driver,
             is_transaction: false,
+            needs_writable_server: true,
             is_used: false,
             is_reusable: false,
             commits,
@@ -92,6 +100,13 @@ impl Session {
             within(DATABASE_TIMEOUT, connection.execute(sqlite::BEGIN)).await?;
         }
         Ok(self)
+    }
+
+    /// For a transaction that locks rows only to read them, which an administrator may do on a
+    /// read-only server.
+    pub(in crate::store) fn only_reading(mut self) -> Self {
+        self.needs_writable_server = false;
+        self
     }
 
     /// Runs statements in their order, up to the first that fails. In a transaction they share a
@@ -134,7 +149,14 @@ impl Session {
     ) -> Result<Vec<Response>, StoreError> {
         match &mut self.driver {
             Driver::MySql(connection, _) if self.is_transaction => {
-                exchange::as_text(connection, is_first.then_some(BEGIN), statements).await
+                let prelude = is_first.then(|| {
+                    if self.needs_writable_server {
+                        format!("{BEGIN};{}", READ_ONLY.mysql)
+                    } else {
+                        BEGIN.to_owned()
+                    }
+                });
+                exchange::as_text(connection, prelude.as_deref(), statements).await
             }
             Driver::MySql(connection, _) => exchange::on_mysql(connection, statements).await,
             Driver::Sqlite(connection) => exchange::on_sqlite(connection, statements).await,
@@ -169,6 +191,22 @@ impl Session {
             .pop()
             .unwrap_or_default()
             .written)
+    }
+
+    /// Executes a statement that commits by itself on MySQL or MariaDB, unless the server is
+    /// read-only.
+    pub(in crate::store) async fn write_alone(
+        mut self,
+        statement: Statement<'_>,
+    ) -> Result<(), StoreError> {
+        if !self.all(Statement::new(&READ_ONLY, [])).await?.is_empty() {
+            let error = StoreError::read_only();
+            self.note(&error);
+            return Err(error);
+        }
+        self.execute(statement).await?;
+        self.back();
+        Ok(())
     }
 
     /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain
@@ -229,9 +267,10 @@ impl Session {
             self.run(statements).await?;
             "COMMIT".to_owned()
         };
-        let noted = self.commits.clone().zip(self.entry.take());
+        let commits = self.commits.clone();
+        let entry = self.entry.take();
         self.end(text, DATABASE_TIMEOUT).await?;
-        if let Some((commits, entry)) = noted {
+        if let Some(entry) = entry {
             commits.note(entry);
         }
         Ok(())
@@ -280,18 +319,24 @@ impl Session {
     }
 
     fn watch(&self) -> Watch<impl Future<Output = StoreError> + use<>> {
-        Watch {
-            abandoned: match &self.driver {
-                Driver::MySql(_, server) => Some(server.abandoned()),
-                Driver::Sqlite(_) => None,
+        match &self.driver {
+            Driver::MySql(_, server) => Watch {
+                abandoned: Some(server.abandoned()),
+                commits: self.is_transaction.then(|| self.commits.clone()),
             },
-            commits: self.commits.clone().filter(|_| self.is_transaction),
+            Driver::Sqlite(_) => Watch {
+                abandoned: None,
+                commits: None,
+            },
         }
     }
 
     fn note(&self, error: &StoreError) {
         if let Driver::MySql(_, server) = &self.driver {
             server.rejections.note(error);
+        }
+        if self.is_transaction && matches!(error, StoreError::Full(_)) {
+            self.commits.note_full();
         }
     }
 }

@@ -11,20 +11,19 @@ use crate::support::records::make;
 async fn hold_expiry_on_a_read_only_database_fails_logs_the_cause_and_recovers() {
     let backend = Backend::own_server().await;
     let run = async |sql| backend.server().query("", sql).await.unwrap();
-    // Root may write to a read-only server. An ordinary user may not.
     run("CREATE USER clerk@'%' IDENTIFIED BY 'hush'").await;
     run("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON *.* TO clerk@'%'").await;
     let url = backend.url.replace("root@", "clerk:hush@");
+    let root = backend.row_lock();
+    let key = make(root.as_ref(), 10).await;
+    hold(root.as_ref(), key).await;
+    run("SET GLOBAL read_only = 1").await;
     let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
     let passes = async |outcome: &str| {
         service
             .figure(&format!("stock_sweeps_total{{outcome=\"{outcome}\"}}"))
             .await
     };
-    run("SET GLOBAL read_only = 1").await;
-    let root = backend.row_lock();
-    let key = make(root.as_ref(), 10).await;
-    hold(root.as_ref(), key).await;
 
     eventually(async || passes("failed").await >= 1.0).await;
     let (done, failed) = (passes("done").await, passes("failed").await);

@@ -4,7 +4,7 @@ use serde_json::json;
 use testkit::SqlServer;
 
 use crate::support::backends::Backend;
-use crate::support::followed::{Followed, versions, write_changes};
+use crate::support::followed::{Followed, insert, versions, write_changes};
 
 /// A server that numbers rows like the second of three nodes of a cluster.
 async fn every_third_number() -> Backend {
@@ -61,7 +61,9 @@ async fn the_feed_works_on_a_read_only_database_but_closes_no_gaps() {
     shop.until_no_gap().await;
 
     shop.backend.by_hand("SET GLOBAL read_only = 1").await;
-    commit_changes(&shop.backend, 400).await;
+    let entries = Vec::from_iter((1..=400).map(|version| insert(1, version))).join(";");
+    let replicated = format!("BEGIN; {entries}; COMMIT");
+    shop.backend.by_hand(&replicated).await;
     assert_eq!(shop.next().await, versions(1, 1..=200));
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.newest().await, shop.path);

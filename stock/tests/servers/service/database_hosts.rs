@@ -3,9 +3,9 @@
 use std::time::Instant;
 
 use serde_json::json;
-use testkit::{Delivery, Proxy, SqlServer, eventually};
+use testkit::{Delivery, PATIENCE, Proxy, SqlServer, eventually};
 
-use crate::support::backends::migrated;
+use crate::support::backends::{migrated, open};
 use crate::support::program::Service;
 use crate::support::service::Client;
 
@@ -93,6 +93,77 @@ async fn a_replica_that_was_promoted_too_early_sells_after_the_primary_is_stoppe
             .await
     };
     eventually(async || create().await.status < 300).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn once_the_outdated_host_is_stopped_the_first_advice_gets_the_sale_going() {
+    let (outdated, primary) = tokio::join!(server(), server());
+    for (variant, server) in (1..).zip([&outdated, &primary]) {
+        serve(&[server]).await.client.make(variant, 1).await;
+    }
+    let service = serve(&[&outdated, &primary]).await;
+    outdated.kill().await.unwrap();
+    let warning = service.logged("were not found there", PATIENCE).await;
+    let warning = warning.unwrap();
+    let place = |advice| warning.find(advice).expect(advice);
+    assert!(
+        place("read-only for two seconds") < place("read_only = ON"),
+        "{warning}"
+    );
+    set_read_only(&primary, "ON").await;
+    until_gauge(&service, "stock_database_primaries", 0).await;
+    set_read_only(&primary, "OFF").await;
+    let buy = async || {
+        service
+            .client
+            .change(2, "lock", json!({"quantity": 1}))
+            .await
+    };
+    eventually(async || buy().await.status == 200).await;
+}
+
+/// `read_only` does not stop root. The connections to the old primary stay open.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_leaves_a_demoted_primary_behind_one_address() {
+    let (old, new) = tokio::join!(server(), server());
+    serve(&[&new]).await.client.make(1, 1_000).await;
+    let address = Proxy::start(old.addr()).await;
+    let url = format!("mysql://root@{}/test", address.addr());
+    let service = Service::start(&[("DATABASE_URL", &url)]).await;
+    service.client.make(1, 100).await;
+    let buy = async || {
+        service
+            .client
+            .change(1, "lock", json!({"quantity": 1}))
+            .await
+    };
+    buy().await.ok();
+
+    set_read_only(&old, "ON").await;
+    buy().await.is_problem(503, "store_read_only");
+    service.client.until_readyz_contains("degraded").await;
+    until_gauge(&service, WRITABLE, 0).await;
+    assert!(service.log().contains("read-only"), "{}", service.log());
+
+    address.lead_to(new.addr());
+    eventually(async || buy().await.body["stock"] == 1_000).await;
+    let locked = old.query("test", "SELECT locked_stock FROM product_stocks");
+    assert_eq!(locked.await.unwrap(), [[Some("1".to_owned())]]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_does_not_migrate_a_read_only_server() {
+    let server = SqlServer::start().await.unwrap();
+    set_read_only(&server, "ON").await;
+    let store = open(&server.url("test")).await.unwrap();
+    assert_eq!(store.migrate().await.unwrap_err().code(), "store_read_only");
+    assert!(
+        server
+            .query("test", "SHOW TABLES")
+            .await
+            .unwrap()
+            .is_empty()
+    );
 }
 
 /// Other instances may still sell on such a primary.

@@ -9,7 +9,6 @@ use crate::support::records::{self, fresh_key, lock, quantity};
 #[tokio::test]
 async fn creating_a_record_on_a_read_only_database_fails_with_store_read_only() {
     let backend = Backend::own_server().await;
-    // Root may write to a read-only server. An ordinary user may not.
     for sql in [
         "CREATE USER clerk@'%' IDENTIFIED BY 'hush'",
         "GRANT SELECT, INSERT, UPDATE ON *.* TO clerk@'%'",

@@ -14,6 +14,7 @@ use sqlx::migrate::{Migrate as _, MigrateError, Migration};
 use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
 use sqlx::{AssertSqlSafe, Executor as _};
 
+use super::status::{Role, Status};
 use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
@@ -49,6 +50,11 @@ const EXISTS_ALREADY: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
 /// Brings the tables up to date. Other instances wait until the caller has closed the connection.
 pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreError> {
     lock(connection).await?;
+    // `read_only` does not stop an administrator, whose changes would break the replication.
+    if within(DATABASE_TIMEOUT, Status::of(connection)).await?.role == Role::ReadOnly {
+        let read_only = connection.execute("SET SESSION TRANSACTION READ ONLY");
+        within(DATABASE_TIMEOUT, read_only).await?;
+    }
     Ok(apply_all(connection).await?)
 }
 

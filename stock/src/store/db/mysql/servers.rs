@@ -135,7 +135,7 @@ async fn a_commit_with_a_log_entry_is_tracked_and_makes_a_trial_commit_unnecessa
     let url = database.url().parse().unwrap();
     let store = crate::store::open(&url).await.unwrap();
     store.migrate().await.unwrap();
-    let commits = store.transactions.commits().unwrap();
+    let commits = store.transactions.commits();
     store.begin().await.unwrap().commit().await.unwrap();
     assert!(commits.needs_trial() && commits.take_recent().is_empty());
 

@@ -28,7 +28,7 @@ pub(in crate::store) struct Response {
 type Results<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
 /// Sends statements with their values written into them, as many at once as fit. `prelude` goes
-/// first, and its responses are left out.
+/// first, and its responses are left out. If it finds a row, the server is read-only.
 ///
 /// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while
 /// it prepares one.
@@ -52,6 +52,9 @@ pub(super) async fn as_text(
     for text in texts {
         let results = of_mysql(connection.fetch_many(AssertSqlSafe(text)));
         let received = receive(results, &mut responses).await;
+        if responses.iter().take(skipped).any(|it| !it.rows.is_empty()) {
+            return Err(StoreError::read_only());
+        }
         // Check the counts of written rows before returning an error from the server. Too few rows
         // mean that another transaction has changed a row since it was read. Report that conflict,
         // because it may be the reason why a later statement failed.

@@ -3,8 +3,9 @@
 //! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and
 //! `columns`, `file`, `reader`, `rows` and `cells` (values). `number`, `escape`, `quantity_words`,
 //! `sku_lists` and `sums` judge single cells. `unnamed` has the advice for rows without a SKU, and
-//! `places` for warehouses that are not read.
+//! `places` for warehouses that are not read. `arrivals` finds an ambiguous delivery.
 
+mod arrivals;
 mod cells;
 pub(super) mod columns;
 pub(super) mod escape;

@@ -150,7 +150,7 @@ impl<'a> Screen<'a> {
         if let Some(advice) = warehouses::advice(survey) {
             complain(advice);
         }
-        if let Some(warning) = &self.file.unread_places {
+        for warning in self.file.warnings() {
             self.warn(warning);
         }
         if self.tally.is_blank() {

@@ -6,7 +6,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
 use crate::files::error::{Problem, shown};
-use crate::files::read::columns::{Columns, Role};
+use crate::files::read::columns::Role;
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::Rows;
 use crate::files::read::rows::{Entry, Name, Row};
@@ -202,7 +202,7 @@ impl Known {
             record: key.and_then(|key| self.records.get(&key).copied()),
             row,
         };
-        self.check_binding(&found, columns)?;
+        self.check_binding(&found, file)?;
         check_record(&found, file)?;
         if columns.position(Role::Quantity).is_none()
             && !found.row.has_units()
@@ -215,12 +215,14 @@ impl Known {
         Ok(found)
     }
 
-    fn check_binding(&self, found: &Found, columns: &Columns) -> Result<(), Problem> {
+    fn check_binding(&self, found: &Found, file: &StockFile) -> Result<(), Problem> {
+        let columns = file.columns();
         let (Some(named), Some(bound)) = (found.row.name.variant_id, found.variant_id) else {
             return Ok(());
         };
         if named != bound {
             let cause = format!("the SKU of this row belongs to variant {bound}");
+            let cause = columns.about_ids(Role::VariantId, cause);
             return Err(found.row.problem(columns, Role::VariantId, cause));
         }
         let (Some(_), Some(other)) = (&found.new_sku, self.skus.get(&named)) else {
@@ -228,9 +230,13 @@ impl Known {
         };
         let cause = format!(
             "variant {named} has the SKU {}; to rename it, send POST /v1/skus/rename with `from` and \
-             `to`, or ignore this column with --column sku=",
+             `to`",
             shown(other.as_str())
         );
+        let cause = match file.options.add {
+            Some(_) => columns.about_ids(Role::VariantId, cause),
+            None => format!("{cause}, or ignore this column with --column sku="),
+        };
         Err(found.row.problem(columns, Role::Sku, cause))
     }
 }
@@ -240,11 +246,14 @@ fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(
     let regroups = file.options.regroup;
     match (record, row.product_id, row.committed) {
         (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
-            let cause = format!(
-                "the record belongs to product {}; --regroup moves its variant to this product. With \
-                 --create-only as well, the record keeps its stock",
-                record.product_id
-            );
+            let cause = format!("the record belongs to product {}", record.product_id);
+            let cause = match file.options.add {
+                Some(_) => columns.about_ids(Role::ProductId, cause),
+                None => format!(
+                    "{cause}; --regroup moves its variant to this product. With --create-only as \
+                     well, the record keeps its stock"
+                ),
+            };
             Err(row.problem(columns, Role::ProductId, cause))
         }
         (None, _, Some(committed)) if row.has_units() => {

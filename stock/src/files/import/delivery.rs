@@ -82,8 +82,10 @@ pub(super) fn other_quantity(
 ) -> Problem {
     let booked = booked.map(|units| format!(", {},", units.get()));
     let cause = format!(
-        "the delivery {} has already added another quantity{} to {}. Give further units an id of \
-         their own, and write off units that did not arrive",
+        "the delivery {} has already added another quantity{} to {}. If more units have \
+         arrived, book only the difference under a new id, in a file without the rows that are \
+         booked: a running total would add the earlier units again. If fewer have arrived, write \
+         off the rest",
         shown(delivery.as_str()),
         booked.unwrap_or_default(),
         row.name

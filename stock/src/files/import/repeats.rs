@@ -256,7 +256,13 @@ pub(super) fn contradiction(row: &Row, other: u64, role: Role, columns: &Columns
         Role::ProductId => "gives this variant another product or SKU",
         _ => &format!("has the same record with other values. {ADVICE}"),
     };
-    row.problem(columns, role, format!("line {other} {what}"))
+    let ids = if role == Role::Sku {
+        Role::VariantId
+    } else {
+        role
+    };
+    let cause = columns.about_ids(ids, format_args!("line {other} {what}"));
+    row.problem(columns, role, cause)
 }
 
 #[cfg(test)]

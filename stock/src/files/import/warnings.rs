@@ -45,8 +45,12 @@ pub(super) fn second_product(entry: &Entry<Found>, file: &StockFile) -> Option<P
     let other = found.other_product.filter(|_| !file.options.regroup)?;
     let cause = format!(
         "the variant has product {other} in another warehouse, and a limit counts each product \
-         separately; --regroup gives all its records this product"
+         separately"
     );
+    let cause = match file.options.add {
+        Some(_) => file.columns().about_ids(Role::ProductId, cause),
+        None => format!("{cause}; --regroup gives all its records this product"),
+    };
     let warning = found.row.problem(file.columns(), Role::ProductId, cause);
     Some(warning.about(Topic::SecondProduct))
 }

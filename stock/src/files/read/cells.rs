@@ -273,12 +273,14 @@ impl<'a> Cells<'a> {
         if text.is_empty() {
             return Ok(None);
         }
+        let invalid =
+            |cause: &dyn Display| self.problem(position, self.columns.about_ids(role, cause));
         if may_be_rounded(text) {
-            return Err(self.problem(position, NumberError::Rounded));
+            return Err(invalid(&NumberError::Rounded));
         }
         let number = self.number(position);
-        let id = Id::new(number.map_err(|error| self.problem(position, error))?);
-        id.map(Some).map_err(|error| self.problem(position, error))
+        let id = Id::new(number.map_err(|error| invalid(&error))?);
+        id.map(Some).map_err(|error| invalid(&error))
     }
 
     fn units(&self, position: Option<usize>) -> Result<Option<Quantity>, Problem> {

@@ -11,6 +11,7 @@ use self::headers::{
     ONLY_OF_EXPORT, PLACES, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
 };
 pub(crate) use self::named::NamedColumn;
+use super::quantity_words::is_number;
 use crate::files::error::{Problem, shown};
 
 /// How many headers a message lists.
@@ -18,11 +19,6 @@ const LISTED: usize = 60;
 
 /// The name in `--column` for a quantity that leaves out the units of open orders.
 const AVAILABLE_UNITS: &str = "available";
-
-/// Follows the advice to name the column of quantities. An unknown header, such as `received`, may
-/// mean a delivery.
-const SETS_COUNTS: &str =
-    "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
 /// What the rows of a file are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,19 +69,18 @@ impl Role {
 pub(super) struct Mismatch {
     /// How many of its cells are known headers.
     pub(super) known: usize,
-    cells: usize,
+    pub(super) cells: usize,
     pub(super) cause: String,
-}
-
-impl Mismatch {
-    pub(super) fn is_closer_than(&self, other: &Self) -> bool {
-        (self.known, self.cells) > (other.known, other.cells)
-    }
+    /// Its cells, for a message.
+    pub(super) listed: String,
+    /// Whether it has a number and no known header, like a row below the header.
+    pub(super) is_data: bool,
 }
 
 /// The headers of a file, and the position of each role.
 #[derive(Debug)]
 pub(crate) struct Columns {
+    work: Work,
     headers: Vec<String>,
     simplified: Vec<String>,
     positions: [Option<usize>; Role::ALL.len()],
@@ -105,6 +100,7 @@ pub(crate) struct Columns {
 impl Columns {
     pub(super) fn new(cells: &[&str], named: &[NamedColumn], work: Work) -> Result<Self, Mismatch> {
         let mut columns = Self {
+            work,
             headers: cells.iter().map(|cell| (*cell).to_owned()).collect(),
             simplified: cells.iter().map(|cell| simplified(cell)).collect(),
             positions: Default::default(),
@@ -116,8 +112,8 @@ impl Columns {
             unread_places: Vec::new(),
         };
         columns.committed = columns.with_header(COMMITTED);
-        if let Err(cause) = columns.assign(named, work) {
-            return Err(columns.mismatch(named, &cause));
+        if let Err(cause) = columns.assign(named) {
+            return Err(columns.mismatch(named, cause));
         }
         let is_named = named.iter().any(|named| named.role == Role::Warehouse);
         if !is_named && columns.position(Role::Warehouse).is_none() {
@@ -238,8 +234,7 @@ impl Columns {
         position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
     }
 
-    fn assign(&mut self, named: &[NamedColumn], work: Work) -> Result<(), String> {
-        let regroups = work == Work::Regrouping;
+    fn assign(&mut self, named: &[NamedColumn]) -> Result<(), String> {
         let quantities = || named.iter().filter(|named| named.role == Role::Quantity);
         let is_contradicted = |available: &NamedColumn| {
             quantities().any(|other| {
@@ -263,7 +258,7 @@ impl Columns {
             named.is_available && self.quantity_is_one_of(&[&simplified(&named.header)])
         });
         for role in Role::ALL {
-            let is_read = work != Work::Delivery || role != Role::Expected;
+            let is_read = self.work != Work::Delivery || role != Role::Expected;
             if is_read && named.iter().all(|named| named.role != role) {
                 self.positions[role as usize] = self.only(role, self.known_headers(role))?;
             }
@@ -272,41 +267,33 @@ impl Columns {
         if !has(Role::Sku) && !has(Role::VariantId) {
             return Err("no column has SKUs: use --column sku=HEADER or variant_id=HEADER".into());
         }
-        let has_work = has(Role::Quantity) || (regroups && has(Role::ProductId));
-        if !has_work {
-            let mut advice = self.offers();
-            if regroups {
-                advice += " or --column product_id=HEADER";
-            } else if work == Work::Count {
-                if has(Role::ProductId) {
-                    advice += ", or --regroup to change only products";
-                }
-                advice = format!("{advice}. {SETS_COUNTS}");
-            }
-            return Err(format!("no column has quantities: use {advice}"));
+        let regroups = self.work == Work::Regrouping && has(Role::ProductId);
+        if !has(Role::Quantity) && !regroups {
+            let advice = self.advice_for_quantities();
+            return Err(format!("no column has quantities: {advice}"));
         }
         let is_chosen = named.iter().any(|named| named.role == Role::Quantity);
-        match self.renamed_count() {
-            Some(header) if !is_chosen => Err(format!(
-                "{} is where an export has `counted`: choose it or `stock` with --column \
-                 quantity=HEADER",
-                shown(header)
-            )),
-            _ => Ok(()),
-        }
+        let Some(position) = self.renamed_count().filter(|_| !is_chosen) else {
+            return Ok(());
+        };
+        let advice = match self.work {
+            Work::Delivery => self.advice_for_arrival(position),
+            _ => "choose it or `stock` with --column quantity=HEADER".to_owned(),
+        };
+        let header = shown(&self.headers[position]);
+        Err(format!(
+            "{header} is where an export has `counted`: {advice}"
+        ))
     }
 
-    /// The unknown header in the place of an export's `counted`. To take the exported `stock` for
-    /// the quantity would bring back the units that were shipped since.
-    fn renamed_count(&self) -> Option<&str> {
+    /// The position of an unknown header in the place of an export's `counted`. To take the
+    /// exported `stock` for the quantity would bring back the units that were shipped since.
+    fn renamed_count(&self) -> Option<usize> {
         let place = 1 + self.with_header(&["reservedstock"]).first()?;
         let is_unknown = !self.positions.contains(&Some(place)) && !self.committed.contains(&place);
         let is_export = self.has(&["stock"]) && self.has(&["availablestock"]);
-        let header = self
-            .headers
-            .get(place)
-            .filter(|header| !header.is_empty())?;
-        (is_export && is_unknown && !self.has(COUNTS)).then_some(header)
+        let has_header = !self.headers.get(place)?.is_empty();
+        (is_export && is_unknown && has_header && !self.has(COUNTS)).then_some(place)
     }
 
     fn has(&self, headers: &[&str]) -> bool {
@@ -356,17 +343,23 @@ impl Columns {
         match self.with_header(headers)[..] {
             [] => Ok(None),
             [position] => Ok(Some(position)),
-            [first, second, ..] => Err(format!(
-                "both {} and {} could be the {name}: rename one, or choose with --column \
-                 {name}=HEADER",
-                shown(&self.headers[first]),
-                shown(&self.headers[second]),
-                name = role.name(),
-            )),
+            [first, second, ..] => {
+                let [first, second] = [first, second].map(|at| shown(&self.headers[at]));
+                let name = role.name();
+                let advice = match self.arrivals().first() {
+                    Some(&at) if self.work == Work::Delivery && role == Role::Quantity => {
+                        self.advice_for_arrival(at)
+                    }
+                    _ => format!("rename one, or choose with --column {name}=HEADER"),
+                };
+                Err(format!(
+                    "both {first} and {second} could be the {name}: {advice}"
+                ))
+            }
         }
     }
 
-    fn mismatch(mut self, named: &[NamedColumn], cause: &str) -> Mismatch {
+    fn mismatch(mut self, named: &[NamedColumn], cause: String) -> Mismatch {
         self.positions = Default::default();
         let known = Role::ALL.map(|role| self.with_header(self.known_headers(role)).len());
         let is_there = |named: &&NamedColumn| {
@@ -382,10 +375,13 @@ impl Columns {
             .take(LISTED)
             .map(|cell| shown(cell))
             .collect();
+        let known = known.iter().sum::<usize>() + named.iter().filter(is_there).count();
         Mismatch {
-            known: known.iter().sum::<usize>() + named.iter().filter(is_there).count(),
+            known,
             cells: headers.len(),
-            cause: format!("{cause}. The line has {}", listed.join(", ")),
+            cause,
+            listed: listed.join(", "),
+            is_data: known == 0 && headers.iter().any(|cell| is_number(cell)),
         }
     }
 }

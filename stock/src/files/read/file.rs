@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use super::arrivals::ArrivalSearch;
 use super::columns::{Columns, NamedColumn, Role};
 use super::header::Header;
 use super::number::{Decimal, proven_decimal};
@@ -26,7 +27,7 @@ pub(crate) struct StockFile {
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
     /// The warning about a column of several places that is not read.
-    pub(crate) unread_places: Option<String>,
+    unread_places: Option<String>,
 }
 
 impl StockFile {
@@ -67,6 +68,12 @@ impl StockFile {
         &self.header.columns
     }
 
+    /// The warnings about the whole file.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let header = self.header.warning();
+        header.into_iter().chain(self.unread_places.clone())
+    }
+
     /// The decimal mark of the column at this position, if it is known.
     pub(super) fn decimal(&self, position: usize) -> Option<Decimal> {
         let shown = self.decimals.get(&position).copied().flatten();
@@ -83,12 +90,13 @@ impl StockFile {
     }
 
     /// Counts the rows, and finds the decimal marks, the advice for rows without a SKU, and places
-    /// that are not read.
+    /// that are not read. Fails for an ambiguous delivery.
     fn measure(&mut self) -> Result<(), FileError> {
         let mut table = self.table()?;
         let columns = &self.header.columns;
         let mut names = NameSearch::new(columns);
         let mut places = PlaceSearch::new(columns);
+        let mut arrivals = ArrivalSearch::new(columns, &self.options);
         while let Some(row) = table.next_row(Some(columns))? {
             self.rows += 1;
             let cells = row.cells();
@@ -97,12 +105,17 @@ impl StockFile {
             }
             names.add(&cells);
             places.add(&cells);
+            arrivals.add(&cells);
             for position in columns.read_positions() {
                 if let Some(shown) = cells.get(position).and_then(|cell| proven_decimal(cell)) {
                     let decimal = self.decimals.entry(position).or_insert(Some(shown));
                     decimal.take_if(|decimal| *decimal != shown);
                 }
             }
+        }
+        if let Some(cause) = arrivals.into_cause() {
+            let line = self.header.line;
+            return Err(FileError::Header { line, cause });
         }
         self.naming_advice = names.into_advice();
         self.unread_places = places.into_warning();

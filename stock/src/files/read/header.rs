@@ -1,13 +1,14 @@
 //! Finds the header of a file, and its delimiter.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::columns::{Columns, Mismatch, Role};
 use super::options::Options;
-use super::quantity_words::may_be_units;
+use super::quantity_words::{is_number, may_be_units};
 use super::source::Source;
 use super::table::Table;
-use crate::files::error::FileError;
+use crate::files::error::{FileError, shown};
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 
@@ -34,6 +35,19 @@ impl Header {
         }
         let between = first.line + 1..first.line_of_first_quantity(source, options)?;
         Ok(Self::find_in(&between, source, options).unwrap_or(first))
+    }
+
+    /// The warning for a header that may be the first row of data.
+    pub(super) fn warning(&self) -> Option<String> {
+        let header = &self.columns.headers()[self.columns.position(Role::Quantity)?];
+        is_number(header).then(|| {
+            format!(
+                "line {} is read as the header, but {} is a number. If that line is a row of data, \
+                 it is not imported: add a header line above it",
+                self.line,
+                shown(header)
+            )
+        })
     }
 
     /// Searches these lines with each delimiter.
@@ -69,8 +83,44 @@ impl Header {
 /// What the search for the header has met.
 #[derive(Debug, Default)]
 struct Search {
-    closest: Option<(u64, Mismatch)>,
+    closest: Option<Miss>,
     damage: Option<FileError>,
+}
+
+/// A row that is no usable header.
+#[derive(Debug)]
+struct Miss {
+    line: u64,
+    delimiter: char,
+    mismatch: Mismatch,
+}
+
+impl Miss {
+    /// How much it is like a header.
+    fn likeness(&self) -> (usize, usize, Reverse<u64>) {
+        (self.mismatch.known, self.mismatch.cells, Reverse(self.line))
+    }
+
+    fn into_error(self) -> FileError {
+        let Mismatch { cause, listed, .. } = self.mismatch;
+        // Do not advise `--column` for a row of data, because that row would not be imported.
+        let cause = if self.mismatch.is_data {
+            let delimiter = match self.delimiter {
+                '\t' => "<tab>".to_owned(),
+                other => other.to_string(),
+            };
+            format!(
+                "the header line seems to be missing. Add a first line that names each column in \
+                 order, such as `sku{delimiter}quantity`"
+            )
+        } else {
+            cause
+        };
+        FileError::Header {
+            line: self.line,
+            cause: format!("{cause}. The line has {listed}"),
+        }
+    }
 }
 
 impl Search {
@@ -98,9 +148,15 @@ impl Search {
                     }));
                 }
                 Err(mismatch) => {
+                    let miss = Miss {
+                        line: row.line,
+                        delimiter,
+                        mismatch,
+                    };
+                    // In a tie, any delimiter beats the comma, which may be a decimal mark.
                     let closest = self.closest.as_ref();
-                    if closest.is_none_or(|(_, closest)| mismatch.is_closer_than(closest)) {
-                        self.closest = Some((row.line, mismatch));
+                    if closest.is_none_or(|closest| miss.likeness() >= closest.likeness()) {
+                        self.closest = Some(miss);
                     }
                 }
             }
@@ -110,9 +166,8 @@ impl Search {
 
     fn into_error(self) -> FileError {
         match (self.closest, self.damage) {
-            (Some((line, mismatch)), damage) if damage.is_none() || mismatch.known > 0 => {
-                let cause = mismatch.cause;
-                FileError::Header { line, cause }
+            (Some(miss), damage) if damage.is_none() || miss.mismatch.known > 0 => {
+                miss.into_error()
             }
             (_, damage) => damage.unwrap_or(FileError::Empty),
         }

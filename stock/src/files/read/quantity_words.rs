@@ -10,9 +10,12 @@ pub(super) const SOLD_OUT: [&str; 2] = ["outofstock", "out of stock"];
 
 /// Whether a cell is something that a column of quantities may have, even an invalid number.
 pub(super) fn may_be_units(text: &str) -> bool {
-    is_one_of(text, &NO_QUANTITY)
-        || is_one_of(text, &SOLD_OUT)
-        || whole_number(text, None) != Err(NumberError::Text)
+    is_one_of(text, &NO_QUANTITY) || is_one_of(text, &SOLD_OUT) || is_number(text)
+}
+
+/// Whether a cell is a number, even one that is no valid quantity.
+pub(super) fn is_number(text: &str) -> bool {
+    whole_number(text, None) != Err(NumberError::Text)
 }
 
 pub(super) fn is_one_of(text: &str, words: &[&str]) -> bool {

@@ -293,7 +293,7 @@ fn workbooks_empty_files_and_unusable_csv_headers_are_rejected_with_the_cause() 
         "CSV",
     );
     assert_says(read(" \n\n"), "the file is empty", "");
-    assert_says(read("A,1\nB,2\n"), "line 1: no column has SKUs", "`A`, `1`");
+    assert_says(read("A,1\nB,2\n"), "line 1: the header line", "`A`, `1`");
     assert_says(
         read("Stock list\nSKU;Bestand\nA;1\n"),
         "line 2",

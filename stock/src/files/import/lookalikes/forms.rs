@@ -11,6 +11,10 @@ const MISTAKEN: [&Encoding; 4] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACI
 
 const DASHES: [char; 5] = ['\u{2010}', '\u{2012}', '–', '—', '−'];
 
+/// Marks that cling to a SKU when it is copied from a sentence or a list. `+` is none of them,
+/// because `S21+` is another article than `S21`.
+const PUNCTUATION: [char; 8] = ['.', ',', ';', ':', '!', '*', '"', '\''];
+
 /// How the months begin in English, and in German.
 const MONTHS: [&[&str]; 12] = [
     &["jan"],
@@ -71,8 +75,8 @@ pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
     texts.into_iter().map(Form::Text).chain(date).collect()
 }
 
-/// The same text for SKUs that differ only in case, encoding, invisible characters, or the spelling
-/// of a number.
+/// The same text for SKUs that differ only in case, encoding, invisible characters, punctuation
+/// at their ends, or the spelling of a number.
 pub(super) fn folded(sku: &str) -> String {
     let text = if sku.is_ascii() {
         sku.to_ascii_lowercase()
@@ -82,7 +86,7 @@ pub(super) fn folded(sku: &str) -> String {
         let visible = normal.replace(INVISIBLE, "");
         visible.replace(DASHES, "-").to_lowercase()
     };
-    let text = as_number(&text).unwrap_or(text);
+    let text = as_number(&text).unwrap_or_else(|| text.trim_matches(PUNCTUATION).to_owned());
     text.trim_start_matches('0').to_owned()
 }
 

@@ -103,6 +103,36 @@ pub(super) const OTHER_NAMES: &[&str] = &[
     "gtin",
 ];
 
+/// Words for units that have arrived, each with a stem that counts only together with one of
+/// [`UNITS`], as in `Ship Qty`. What was received is a better figure than what was shipped.
+const ARRIVALS: &[(&[&str], &str)] = &[
+    (&["received", "recd", "recvd", "rcvd"], "recei"),
+    (&["delivered"], "deliver"),
+    (&["shipped", "dispatched", "despatched"], "ship"),
+];
+
+const UNITS: &[&str] = &["qty", "quantity", "units"];
+
+/// Words that make a header mean something else, as in `Date received` or `Not shipped`.
+const NO_ARRIVALS: &[&str] = &[
+    "date",
+    "time",
+    "at",
+    "on",
+    "by",
+    "to",
+    "from",
+    "via",
+    "id",
+    "cost",
+    "price",
+    "value",
+    "weight",
+    "not",
+    "previously",
+    "already",
+];
+
 /// How the headers of Loyverse and Square begin, before the name of a store.
 const OF_STORES: &[&str] = &["instock[", "currentquantity", "newquantity"];
 
@@ -121,6 +151,37 @@ pub(super) fn simplified(header: &str) -> String {
 pub(super) fn may_have_units(header: &str) -> bool {
     let header = simplified(header);
     AVAILABLE.contains(&header.as_str()) || OF_STORES.iter().any(|start| header.starts_with(start))
+}
+
+/// How surely a header speaks of the units that a delivery has brought: 0 is the surest. `None` if
+/// it does not.
+pub(super) fn arrival_rank(header: &str) -> Option<usize> {
+    // `Received to date` is a number of units.
+    let text = spaced(header).replace(" to date ", " ");
+    let has = |word: &&str| text.contains(&format!(" {word} "));
+    if NO_ARRIVALS.iter().any(has) {
+        return None;
+    }
+    let has_units = UNITS.iter().any(|word| text.contains(word));
+    ARRIVALS.iter().position(|(words, stem)| {
+        let is_named = words.iter().any(|word| text.contains(word));
+        let is_negated = text.contains(&format!(" un{stem}"));
+        (is_named || has_units && text.contains(stem)) && !is_negated
+    })
+}
+
+/// Makes ` qty recd ` of `QtyRec'd`, `qty_recd` and `Qty. Recd`.
+fn spaced(header: &str) -> String {
+    let mut text = String::from(" ");
+    let mut previous = ' ';
+    for character in header.nfkc().filter(|it| !"'’".contains(*it)) {
+        if !character.is_alphanumeric() || previous.is_lowercase() && character.is_uppercase() {
+            text.push(' ');
+        }
+        text.extend(character.to_lowercase().filter(|it| it.is_alphanumeric()));
+        previous = character;
+    }
+    text + " "
 }
 
 /// Whether WooCommerce adds this column when it meets the first product that needs it. Earlier rows

@@ -1,14 +1,22 @@
 //! Columns without a role, which explain the quantity or which a message can offer.
 
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
 use super::headers::{
     AVAILABLE, COUNTS, FALLBACK_LEVELS, LEVELS, ONLY_OF_EXPORT, OTHER_IDS, OTHER_NAMES, TRACKERS,
-    may_have_units,
+    arrival_rank, may_have_units,
 };
-use super::{AVAILABLE_UNITS, Columns, Role};
+use super::{AVAILABLE_UNITS, Columns, Role, Work};
 use crate::files::error::{argument, shown};
 
 /// How many columns a message offers for the quantity.
 const OFFERED: usize = 6;
+
+/// Follows the advice to name the column of quantities. An unknown header, such as `received`, may
+/// mean a delivery.
+const SETS_COUNTS: &str =
+    "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
 impl Columns {
     /// The flag that gives a role to the column at this position. `None` if a shell would need
@@ -45,16 +53,68 @@ impl Columns {
     }
 
     /// The columns that may name an article, each with the role that it would get. Ids come first.
+    /// A delivery has none, because its `ID` is the supplier's, or the number of a line.
     pub(crate) fn other_names(&self) -> impl Iterator<Item = (Role, usize)> {
         let with_role = |role, headers| {
             let positions = self.with_header(headers).into_iter();
             positions.map(move |position| (role, position))
         };
-        with_role(Role::VariantId, OTHER_IDS).chain(with_role(Role::Sku, OTHER_NAMES))
+        with_role(Role::VariantId, OTHER_IDS)
+            .chain(with_role(Role::Sku, OTHER_NAMES))
+            .filter(|_| self.work != Work::Delivery)
     }
 
-    /// The flags for the columns that may have quantities.
-    pub(super) fn offers(&self) -> String {
+    /// For a delivery, adds the advice to ignore this column of ids, which is probably the
+    /// supplier's.
+    pub(crate) fn about_ids(&self, role: Role, cause: impl Display) -> String {
+        let can_be_ignored = match role {
+            Role::VariantId => self.position(Role::Sku).is_some(),
+            role => role == Role::ProductId,
+        };
+        if self.work != Work::Delivery || !can_be_ignored || self.position(role).is_none() {
+            return cause.to_string();
+        }
+        let name = role.name();
+        format!("{cause}. If these ids are the supplier's, ignore them with --column {name}=")
+    }
+
+    /// The columns without a role whose headers speak of units that have arrived, the surest first.
+    pub(in crate::files::read) fn arrivals(&self) -> Vec<usize> {
+        let unread = (0..self.headers.len()).filter(|at| !self.positions.contains(&Some(*at)));
+        let ranked = unread.filter_map(|at| Some((arrival_rank(&self.headers[at])?, at)));
+        let ranked = BTreeSet::from_iter(ranked).into_iter();
+        ranked.map(|(_, position)| position).collect()
+    }
+
+    /// Says how to read the units of a delivery from this column.
+    pub(in crate::files::read) fn advice_for_arrival(&self, position: usize) -> String {
+        let flag = self.flag(Role::Quantity, position);
+        format!(
+            "if {} has just the units of this delivery, and no running total, use {}",
+            shown(&self.headers[position]),
+            flag.as_deref().unwrap_or("--column quantity=HEADER")
+        )
+    }
+
+    /// What to do about a file without a column of quantities. A delivery is offered no stock
+    /// level.
+    pub(super) fn advice_for_quantities(&self) -> String {
+        match self.work {
+            Work::Delivery => match self.arrivals().first() {
+                Some(&position) => self.advice_for_arrival(position),
+                None => "name the units that have arrived with --column quantity=HEADER".into(),
+            },
+            Work::Regrouping => format!("use {} or --column product_id=HEADER", self.offers()),
+            Work::Count if self.position(Role::ProductId).is_some() => format!(
+                "use {}, or --regroup to change only products. {SETS_COUNTS}",
+                self.offers()
+            ),
+            Work::Count => format!("use {}. {SETS_COUNTS}", self.offers()),
+        }
+    }
+
+    /// The flags for the columns that may have stock levels.
+    fn offers(&self) -> String {
         let likely = (0..self.headers.len()).filter(|at| may_have_units(&self.headers[*at]));
         let flags = likely.filter_map(|position| self.flag(Role::Quantity, position));
         let flags: Vec<_> = flags.take(OFFERED).collect();

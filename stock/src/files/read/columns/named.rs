@@ -14,6 +14,10 @@ pub(crate) struct NamedColumn {
 }
 
 impl NamedColumn {
+    pub(crate) fn is_quantity(&self) -> bool {
+        self.role == Role::Quantity
+    }
+
     /// Its name in `--column`, if only a count can have such a column.
     pub(crate) fn of_count_only(&self) -> Option<&'static str> {
         match self.role {

@@ -60,7 +60,8 @@ async fn a_delivery_import_rejects_another_quantity_under_an_already_booked_id()
         said.complains(
             "refused: line 2",
             "`7` has already added another quantity, 12,",
-        );
+        )
+        .complains("refused: line 2", "only the difference");
         assert_eq!(said.status, Some(1));
     }
     book(&shop, "8", "sku,qty\nMUG,12\n", &[]).await.is_clean();
@@ -127,6 +128,107 @@ async fn a_delivery_import_fails_until_its_warehouse_column_is_mapped_or_ignored
         .await
         .is_clean();
     assert_eq!(shop.levels().await, levels(&[("MUG", 53), ("TEE", 10)]));
+}
+
+#[tokio::test]
+async fn a_delivery_with_a_column_of_received_units_offers_only_that_column() {
+    for (headers, cells, other, received) in [
+        ("Stock,Received", "40,12", "Stock", "Received"),
+        ("Qty,Received", "400,12", "Qty", "Received"),
+        ("Available,Received", "40,12", "Available", "Received"),
+        ("Stock,Qty,Rcvd", "40,400,12", "Qty", "Rcvd"),
+        ("On hand,QtyShipped", "40,12", "On hand", "QtyShipped"),
+        ("Ship_Qty,quantity", "12,400", "quantity", "Ship_Qty"),
+        ("Qty,Shipped,Delivered", "400,13,12", "Qty", "Delivered"),
+        (
+            "Qty,Received on,Received",
+            "400,46000,12",
+            "Qty",
+            "Received",
+        ),
+        (
+            "stock,available_stock,reserved_stock,new",
+            "40,40,0,12",
+            "stock",
+            "new",
+        ),
+    ] {
+        let shop = shop().await;
+        let file = format!("SKU,{headers}\nMUG,{cells}\n");
+        let said = book(&shop, "7", &file, &[]).await;
+        let choice = format!("quantity={received}");
+        said.complains("stock: ", &format!("--column {choice}"))
+            .complains("stock: ", &format!("`{other}`"));
+        assert_eq!(said.errors.matches("--column").count(), 1, "{said:?}");
+        assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
+        book(&shop, "7", &file, &["--column", &choice])
+            .await
+            .is_clean();
+        assert_eq!(shop.levels().await, levels(&[("MUG", 52), ("TEE", 10)]));
+    }
+    let shop = shop().await;
+    let said = book(&shop, "7", "SKU,Available\nMUG,40\n", &[]).await;
+    said.complains("stock: ", "--column quantity=HEADER");
+    let said = book(&shop, "7", "SKU,Qty,Received\nMUG,400,\n", &[]).await;
+    said.complains("stock: ", "--column quantity=Received");
+}
+
+#[tokio::test]
+async fn other_facts_about_a_shipment_do_not_make_a_delivery_ambiguous() {
+    let file = "sku,quantity,Received,Date shipped,Delivery note,Shipping cost,Qty to receive,Unshipped\n\
+                MUG,12,2026-12-30,46000,4711,5,3,3\n";
+    let shop = shop().await;
+    book(&shop, "7", file, &[]).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 52), ("TEE", 10)]));
+}
+
+#[tokio::test]
+async fn a_delivery_import_advises_to_ignore_the_ids_of_a_supplier() {
+    for (header, rows, ignore) in [
+        ("Product ID", "MUG,900,12", "product_id="),
+        ("Product ID", "MUG,P-900,12", "product_id="),
+        ("Product ID", "MUG,1,12\nCAP,8,0\nCAP,9,0", "product_id="),
+        ("Variant ID", "MUG,900,12", "variant_id="),
+        ("Variant ID", "MUG,1,12\nCAP,2,0", "variant_id="),
+    ] {
+        let shop = shop().await;
+        let file = format!("SKU,{header},Qty\n{rows}\n");
+        let said = book(&shop, "7", &file, &[]).await;
+        let advice = said.errors.lines().map(|line| line.matches("--").count());
+        assert!(advice.max() == Some(1), "{said:?}");
+        said.complains("invalid: ", &format!("--column {ignore}"));
+        book(&shop, "7", &file, &["--column", ignore])
+            .await
+            .is_clean();
+        assert_eq!(shop.levels().await[&("MUG".to_owned(), 0)], 52);
+    }
+    let file = "SKU,Product ID,Warehouse,Qty\nMUG,900,1,12\n";
+    let said = shop().await.import(file, &["--add", "7"]).await;
+    said.complains("warning: line 2", "--column product_id=");
+    let said = book(&shop().await, "7", "ID,SKU,Qty\n1,,12\n", &[]).await;
+    assert!(!said.errors.contains("--column"), "{said:?}");
+}
+
+#[tokio::test]
+async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
+    for flags in [&[][..], &["--add", "7"]] {
+        let shop = shop().await;
+        for (file, header) in [
+            ("MUG,12\nCAP,6\n", "`sku,quantity`"),
+            ("Note 7\nMUG;12,00\nCAP;6,00\n", "`sku;quantity`"),
+        ] {
+            let said = shop.apply_with(file, flags).await;
+            said.complains("stock: ", "the header line seems to be missing")
+                .complains("stock: ", header);
+            assert!(!said.errors.contains("--column"), "{said:?}");
+        }
+        assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
+        let said = shop.import("Artikel;Menge\nMUG;12,00\n", flags).await;
+        said.complains("stock: ", "--column sku=HEADER");
+        let named = [flags, &["--column=sku=MUG", "--column=quantity=12"]].concat();
+        let said = shop.import("MUG,12\nCAP,6\n", &named).await;
+        said.complains("warning: line 1", "is a number");
+    }
 }
 
 #[tokio::test]

@@ -41,6 +41,8 @@ async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
         ("MAR1", "1-Mar"),
         ("10-12", "2026-10-12"),
         ("4/5", "04. Mai"),
+        ("MUG", "MUG."),
+        ("CAP,", "*cap"),
     ];
     let shop = Shop::sqlite();
     shop.apply(list(pairs.map(|(known, _)| known)))
@@ -58,6 +60,7 @@ async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
         "KASE",
         "12-10",
         "MAR2",
+        "MUG+",
     ];
     shop.import(list(others), &[]).await.is_clean();
 }

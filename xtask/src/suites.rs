@@ -26,7 +26,7 @@ const SLOW: [&str; 9] = [
     // Every order of late and repeated requests in the recipes. The long suite runs each recipe
     // once.
     "test(/^system::recipes::(late_recipe_requests|resending_any_earlier_request)/)",
-    // Two failovers of the manual's pair, with thousands of commits in between. The long suite
+    // Three failovers of the manual's pair, with thousands of commits in between. The long suite
     // runs one failover.
     "test(/^checks::clusters::system::rebuilt_pair::/)",
     // The image, and the system of docker-compose.yml.

@@ -123,7 +123,7 @@ mod system {
     mod rebuilt_pair {
         #[tokio::test(flavor = "multi_thread")]
         async fn the_documented_failovers_and_rebuilds_lose_no_confirmed_order() {
-            super::rebuild::two_failovers_lose_no_order().await;
+            super::rebuild::failovers_lose_no_order().await;
         }
     }
 

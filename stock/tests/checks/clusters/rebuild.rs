@@ -4,13 +4,13 @@ use std::process::Output;
 use std::time::Duration;
 
 use tempfile::TempDir;
+use testkit::SqlServer;
 use testkit::documents::Document;
-use testkit::{SqlServer, eventually_within};
 use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::sale::Sale;
-use crate::support::cluster::{self, Cluster, ELECTION, Kind, MANUAL, recipe, run};
+use crate::support::cluster::{self, Cluster, Kind, MANUAL, recipe, run};
 
 /// Enough for the rebuilt replica to reach any position that it may have copied from the primary.
 const FURTHER_COMMITS: u64 = 2_000;
@@ -20,15 +20,21 @@ const RECONNECTION: Duration = Duration::from_secs(30);
 
 /// Lets the manual's host names be ports of the loopback address.
 const CLIENTS: &str = r#"
-mariadb() { command mariadb --no-defaults --host=127.0.0.1 "${@/--host=/--port=}"; }
+mariadb() { command mariadb --no-defaults --host=127.0.0.1 --port=$port "${@/--host=/--port=}"; }
 mariadb-dump() { command mariadb-dump --no-defaults --host=127.0.0.1 "${@/--host=/--port=}"; }
+mariadb-binlog() { command mariadb-binlog --no-defaults "$@"; }
 "#;
 
-async fn copy(primary: &SqlServer, replica: &SqlServer) -> Output {
+/// Runs the manual's shell commands with these words on the replica's machine.
+async fn shell(words: &str, primary: &SqlServer, replica: &SqlServer) -> Output {
     let manual = Document::read(MANUAL);
-    let block = &manual.in_language("sh").next().unwrap().text;
+    let block = manual.in_language("sh").find(|it| it.text.contains(words));
     let hosts = format!("primary={} replica={}", primary.port(), replica.port());
-    let script = CLIENTS.to_owned() + &block.replace("primary=db2 replica=db1", &hosts);
+    let commands = block
+        .unwrap()
+        .text
+        .replace("primary=db2 replica=db1", &hosts);
+    let script = format!("port={}{CLIENTS}{commands}", replica.port());
     let folder = TempDir::new().unwrap();
     let mut shell = Command::new("bash");
     shell.args(["-c", &script]).current_dir(&folder);
@@ -36,7 +42,7 @@ async fn copy(primary: &SqlServer, replica: &SqlServer) -> Output {
 }
 
 async fn rebuild(primary: &SqlServer, replica: &SqlServer) {
-    let copied = copy(primary, replica).await;
+    let copied = shell("mariadb-dump", primary, replica).await;
     assert!(copied.status.success(), "{copied:?}");
     cluster::follow(replica, primary).await;
     run(primary, &recipe("-- after the rebuild")).await;
@@ -49,7 +55,7 @@ async fn commits(server: &SqlServer) -> u64 {
     rows[0][0].as_ref().unwrap().parse().unwrap()
 }
 
-pub(super) async fn two_failovers_lose_no_order() {
+pub(super) async fn failovers_lose_no_order() {
     let pair = Cluster::start(Kind::Pair).await;
     let [db1, db2] = [&pair.servers[0], &pair.servers[1]];
     let sale = Sale::start(&pair.url()).await;
@@ -59,7 +65,7 @@ pub(super) async fn two_failovers_lose_no_order() {
     pair.fail_over(0).await;
     sale.until_both_instances_sell().await;
     db1.restart().await.unwrap();
-    let backwards = copy(db1, db2).await;
+    let backwards = shell("mariadb-dump", db1, db2).await;
     assert!(!backwards.status.success(), "{backwards:?}");
     rebuild(db2, db1).await;
 
@@ -81,11 +87,17 @@ pub(super) async fn two_failovers_lose_no_order() {
     db2.restart().await.unwrap();
     rebuild(db1, db2).await;
     sale.until_both_instances_sell().await;
-    sale.assert_agreement(db1).await;
-    let checksums = async |server: &SqlServer| {
-        let sql = "CHECKSUM TABLE product_stocks, product_stock_logs, stock_holds";
-        server.query("stock", sql).await.unwrap()
-    };
-    let expected = checksums(db1).await;
-    eventually_within(ELECTION, async || checksums(db2).await == expected).await;
+
+    // The replica stops applying, and confirmed orders pile up in several files of its relay log.
+    for statement in ["STOP SLAVE SQL_THREAD", "FLUSH RELAY LOGS"] {
+        run(db2, statement).await;
+        sale.until_both_instances_sell().await;
+    }
+    db1.kill().await.unwrap();
+    run(db2, &recipe("-- failover, step 1")).await;
+    let recovered = shell("mariadb-binlog", db1, db2).await;
+    assert!(recovered.status.success(), "{recovered:?}");
+    run(db2, &recipe("-- failover, step 2")).await;
+    sale.until_both_instances_sell().await;
+    sale.assert_agreement(db2).await;
 }

@@ -102,6 +102,12 @@ impl Chooser {
     /// Takes in the result of a check.
     pub(super) fn note(&mut self, host: usize, check: Check) {
         self.hosts[host].note(check);
+        // A server with two addresses looks like two servers if it restarts between their checks.
+        if let Some((_, origin)) = &self.last_writer
+            && self.hosts[host].writes_as().as_ref() == Some(origin)
+        {
+            self.hosts[host].is_former_primary = false;
+        }
         if self.is_last_writer(host) && self.is_settled && self.writer_is_up() {
             self.confirm(host);
         }

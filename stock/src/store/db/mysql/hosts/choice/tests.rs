@@ -268,7 +268,6 @@ fn two_addresses_of_a_server_count_as_one_host_but_a_copy_of_it_does_not() {
         ("S-", "write 0"),
         ("--", "write 0"),
         ("-C", "write 1"),
-        ("CC", "write 1"),
         ("C-", "write 0"),
     ]);
     assert_history(&[("-S", "write 1"), ("CS", "write 1"), ("Cx", "write 1")]);

@@ -89,6 +89,9 @@ impl Sender {
             Delivery::Replied(reply) => reply.verdict(&job.request),
             Delivery::Silent => None,
         };
+        if matches!(&verdict, Some(Ok(done)) if !done.replayed) {
+            self.store().note_forwarded_commit();
+        }
         if verdict.is_some() {
             return verdict;
         }

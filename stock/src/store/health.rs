@@ -51,6 +51,11 @@ impl Store {
         self.transactions.commits().lack_space()
     }
 
+    /// Notes that the writer has committed a forwarded change, so the database has space.
+    pub(crate) fn note_forwarded_commit(&self) {
+        self.transactions.commits().note_space();
+    }
+
     /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that
     /// commits finish.
     async fn check_writes(&self) -> Result<(), StoreError> {

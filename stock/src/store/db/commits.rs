@@ -16,8 +16,12 @@ use crate::domain::request::RequestId;
 /// enough. But the responses to simultaneous commits arrive in any order.
 pub(super) const RECENT_COMMITS: usize = 64;
 
-/// How long a commit proves that commits finish, and a failed write that the disk is full.
+/// How long a commit proves that commits finish.
 const PROOF_LASTS: Duration = Duration::from_secs(60);
+
+/// How long a failed write proves that the disk is full. This is longer than the alert's delay, so
+/// that a single failed order raises it.
+const FULL_LASTS: Duration = Duration::from_secs(120);
 
 /// Identifies a log entry on any host. The request id tells it from another host's own change of
 /// the same record.
@@ -110,7 +114,8 @@ impl Commits {
     /// Whether only a trial commit can tell if commits finish.
     pub(in crate::store) fn needs_trial(&self) -> bool {
         match self.0.state.lock().health {
-            Health::Finished(at) | Health::Full(at) => at.elapsed() >= PROOF_LASTS,
+            Health::Finished(at) => at.elapsed() >= PROOF_LASTS,
+            Health::Full(at) => at.elapsed() >= FULL_LASTS,
             Health::Unknown | Health::Hanging => true,
         }
     }
@@ -118,7 +123,7 @@ impl Commits {
     pub(in crate::store) fn note_finished_trial(&self) {
         let mut state = self.0.state.lock();
         // A real write may have found no space during the trial.
-        if !matches!(state.health, Health::Full(at) if at.elapsed() < PROOF_LASTS) {
+        if !matches!(state.health, Health::Full(at) if at.elapsed() < FULL_LASTS) {
             state.health = Health::Finished(Instant::now());
         }
     }
@@ -130,6 +135,14 @@ impl Commits {
     /// Whether the latest trial did not finish, and no commit has finished since.
     pub(in crate::store) fn are_hanging(&self) -> bool {
         self.0.state.lock().health == Health::Hanging
+    }
+
+    /// Notes that another instance has committed a change for this one.
+    pub(in crate::store) fn note_space(&self) {
+        let mut state = self.0.state.lock();
+        if let Health::Full(_) = state.health {
+            state.health = Health::Finished(Instant::now());
+        }
     }
 
     /// Whether a write has found no space, and none has succeeded since.
@@ -190,12 +203,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_full_disk_counts_until_a_real_commit_or_a_trial_a_minute_later() {
+    async fn a_full_disk_counts_until_a_real_commit_or_a_trial_two_minutes_later() {
         let commits = Commits::default();
         commits.note_full();
         commits.note_slow();
         commits.note_finished_trial();
-        advance(59 * SECOND).await;
+        advance(119 * SECOND).await;
         assert!(commits.lack_space() && !commits.needs_trial());
         advance(SECOND).await;
         assert!(commits.lack_space() && commits.needs_trial());

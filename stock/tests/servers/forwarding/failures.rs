@@ -4,6 +4,7 @@ use serde_json::json;
 use testkit::{Mode, Port, Proxy, eventually};
 
 use crate::support::backends::migrated;
+use crate::support::service::READY;
 use crate::support::shop::{BEGUN, Pair, SENT, Shop, figure, keep_hot, until_forwarded};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -114,4 +115,21 @@ async fn without_a_quorum_each_instance_commits_its_own_requests() {
     })
     .await;
     assert!(!buyer.is_finished(), "a request has failed");
+}
+
+/// Such an instance may commit nothing itself for as long as the sale lasts.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forwarded_commit_tells_the_sender_that_the_database_has_space_again() {
+    let pair = Pair::open().await;
+    let (sender, database) = (&pair.sender.client, &pair.shop.database);
+    let full = "CREATE TRIGGER is_full BEFORE INSERT ON product_stock_logs
+        FOR EACH ROW SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1114";
+    database.query(full).await.unwrap();
+    let failed = sender.change(2, "add", json!({"quantity": 1})).await;
+    failed.is_problem(503, "store_full");
+    sender.until_readyz_contains("store_full").await;
+    database.query("DROP TRIGGER is_full").await.unwrap();
+    until_forwarded(sender, 1).await;
+    sender.change(1, "add", json!({"quantity": 1})).await.ok();
+    sender.until_readyz_contains(READY).await;
 }

@@ -83,9 +83,9 @@ pub(super) fn other_quantity(
     let booked = booked.map(|units| format!(", {},", units.get()));
     let cause = format!(
         "the delivery {} has already added another quantity{} to {}. If more units have \
-         arrived, book only the difference under a new id, in a file without the rows that are \
-         booked: a running total would add the earlier units again. If fewer have arrived, write \
-         off the rest",
+         arrived, book only the difference, in a file of its own and under a new id. From a \
+         running total, subtract all earlier parts, including those with other ids. If fewer have \
+         arrived, take the rest back with the operation `remove`",
         shown(delivery.as_str()),
         booked.unwrap_or_default(),
         row.name

@@ -72,10 +72,14 @@ pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
 fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Problem> {
     let row = &plan.row;
     if let Some(other) = survey.lookalikes.get(&row.line) {
-        let cause = format!(
+        let mut cause = format!(
             "this new SKU differs from {other} only in what typing, a spreadsheet or a wrong \
              encoding can change; if it is the same article, correct it"
         );
+        if plan.adds.is_some() {
+            cause += ". If its units are already booked, take them back with the operation \
+                `remove`, and book only the corrected row, under a new id";
+        }
         return Some(
             row.problem(columns, Role::Sku, cause)
                 .about(Topic::Lookalike),

@@ -38,9 +38,7 @@ impl<'a> ArrivalSearch<'a> {
     pub(super) fn add(&mut self, cells: &[&str]) {
         for candidate in &mut self.candidates {
             let cell = cells.get(candidate.position).copied().unwrap_or_default();
-            // `12 pcs` is a number of units too, but `30 Dec 2026` is not.
-            let first_word = cell.split_whitespace().next().unwrap_or_default();
-            candidate.has_number |= is_number(first_word) && cell.split_whitespace().count() <= 2;
+            candidate.has_number |= has_units(cell);
             candidate.has_text |= cell.contains(char::is_alphanumeric);
         }
     }
@@ -53,10 +51,16 @@ impl<'a> ArrivalSearch<'a> {
             .position;
         let headers = self.columns.headers();
         Some(format!(
-            "both {} and {} could be the units that have arrived: {}",
+            "{} would be added to the stock, but {} may have what arrived: {}",
             shown(&headers[self.columns.position(Role::Quantity)?]),
             shown(&headers[position]),
             self.columns.advice_for_arrival(position)
         ))
     }
+}
+
+/// True for `12`, `12 pcs`, `12pcs` and `12 of 20`, but not for `12 Dec 2026`.
+fn has_units(cell: &str) -> bool {
+    let count = cell.split(" of ").next().unwrap_or_default();
+    is_number(count.trim_end_matches(char::is_alphabetic).trim_end())
 }

@@ -346,11 +346,10 @@ impl Columns {
             [first, second, ..] => {
                 let [first, second] = [first, second].map(|at| shown(&self.headers[at]));
                 let name = role.name();
-                let advice = match self.arrivals().first() {
-                    Some(&at) if self.work == Work::Delivery && role == Role::Quantity => {
-                        self.advice_for_arrival(at)
-                    }
-                    _ => format!("rename one, or choose with --column {name}=HEADER"),
+                let advice = if self.work == Work::Delivery && role == Role::Quantity {
+                    self.advice_for_quantities()
+                } else {
+                    format!("rename one, or choose with --column {name}=HEADER")
                 };
                 Err(format!(
                     "both {first} and {second} could be the {name}: {advice}"

@@ -106,6 +106,7 @@ impl Miss {
         // Do not advise `--column` for a row of data, because that row would not be imported.
         let cause = if self.mismatch.is_data {
             let delimiter = match self.delimiter {
+                _ if self.mismatch.cells == 1 => ",".to_owned(),
                 '\t' => "<tab>".to_owned(),
                 other => other.to_string(),
             };
@@ -132,6 +133,7 @@ impl Search {
         options: &Options,
     ) -> Result<Option<Header>, FileError> {
         let mut table = Table::new(source, delimiter, options.quotes)?;
+        let mut is_below_headers = false;
         for _ in 0..MAX_TITLES {
             let Some(row) = table.next_row(None)? else {
                 break;
@@ -147,7 +149,11 @@ impl Search {
                         columns,
                     }));
                 }
+                // The rows below a line of unknown headers are no better guess, even if they are
+                // longer.
+                Err(mismatch) if mismatch.is_data && is_below_headers => {}
                 Err(mismatch) => {
+                    is_below_headers |= !mismatch.is_data && mismatch.cells > 1;
                     let miss = Miss {
                         line: row.line,
                         delimiter,

@@ -13,7 +13,7 @@ const DASHES: [char; 5] = ['\u{2010}', '\u{2012}', '–', '—', '−'];
 
 /// Marks that cling to a SKU when it is copied from a sentence or a list. `+` is none of them,
 /// because `S21+` is another article than `S21`.
-const PUNCTUATION: [char; 8] = ['.', ',', ';', ':', '!', '*', '"', '\''];
+const PUNCTUATION: [char; 10] = ['.', ',', ';', ':', '!', '*', '-', '_', '"', '\''];
 
 /// How the months begin in English, and in German.
 const MONTHS: [&[&str]; 12] = [

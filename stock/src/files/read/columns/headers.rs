@@ -103,35 +103,24 @@ pub(super) const OTHER_NAMES: &[&str] = &[
     "gtin",
 ];
 
-/// Words for units that have arrived, each with a stem that counts only together with one of
-/// [`UNITS`], as in `Ship Qty`. What was received is a better figure than what was shipped.
+/// Words for units that have arrived, the best figure first. Each group has a stem that counts only
+/// together with one of [`UNITS`], as in `Ship Qty`.
 const ARRIVALS: &[(&[&str], &str)] = &[
+    (&["accepted"], "accept"),
     (&["received", "recd", "recvd", "rcvd"], "recei"),
-    (&["delivered"], "deliver"),
+    (&["delivered", "supplied"], "deliver"),
     (&["shipped", "dispatched", "despatched"], "ship"),
 ];
 
 const UNITS: &[&str] = &["qty", "quantity", "units"];
 
-/// Words that make a header mean something else, as in `Date received` or `Not shipped`.
-const NO_ARRIVALS: &[&str] = &[
-    "date",
-    "time",
-    "at",
-    "on",
-    "by",
-    "to",
-    "from",
-    "via",
-    "id",
-    "cost",
-    "price",
-    "value",
-    "weight",
-    "not",
-    "previously",
-    "already",
-];
+/// Words that make a header mean something else, as in `Date received` or `Cartons shipped`.
+const NO_ARRIVALS: &str = "date time id status warehouse cost price value amount weight per to \
+    not previously already short damaged shipping box boxes carton cartons case cases pack packs \
+    pallet pallets parcel parcels";
+
+/// Likewise at the end of a header, as in `Received on`.
+const NO_ARRIVALS_AT_END: &str = "at on by from via";
 
 /// How the headers of Loyverse and Square begin, before the name of a store.
 const OF_STORES: &[&str] = &["instock[", "currentquantity", "newquantity"];
@@ -158,15 +147,16 @@ pub(super) fn may_have_units(header: &str) -> bool {
 pub(super) fn arrival_rank(header: &str) -> Option<usize> {
     // `Received to date` is a number of units.
     let text = spaced(header).replace(" to date ", " ");
-    let has = |word: &&str| text.contains(&format!(" {word} "));
-    if NO_ARRIVALS.iter().any(has) {
+    let has = |word| text.contains(&format!(" {word} "));
+    let ends_with = |word| text.ends_with(&format!(" {word} "));
+    if NO_ARRIVALS.split(' ').any(has) || NO_ARRIVALS_AT_END.split(' ').any(ends_with) {
         return None;
     }
     let has_units = UNITS.iter().any(|word| text.contains(word));
     ARRIVALS.iter().position(|(words, stem)| {
         let is_named = words.iter().any(|word| text.contains(word));
         let is_negated = text.contains(&format!(" un{stem}"));
-        (is_named || has_units && text.contains(stem)) && !is_negated
+        (is_named || has_units && text.contains(&format!(" {stem}"))) && !is_negated
     })
 }
 

@@ -90,7 +90,8 @@ impl Columns {
     pub(in crate::files::read) fn advice_for_arrival(&self, position: usize) -> String {
         let flag = self.flag(Role::Quantity, position);
         format!(
-            "if {} has just the units of this delivery, and no running total, use {}",
+            "if {} has the units that this delivery adds, use {}. If it has something else, such \
+             as a running total, name another column",
             shown(&self.headers[position]),
             flag.as_deref().unwrap_or("--column quantity=HEADER")
         )

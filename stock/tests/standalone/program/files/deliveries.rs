@@ -139,6 +139,7 @@ async fn a_delivery_with_a_column_of_received_units_offers_only_that_column() {
         ("Stock,Qty,Rcvd", "40,400,12", "Qty", "Rcvd"),
         ("On hand,QtyShipped", "40,12", "On hand", "QtyShipped"),
         ("Ship_Qty,quantity", "12,400", "quantity", "Ship_Qty"),
+        ("Received,Qty,Accepted", "14,400,12", "Qty", "Accepted"),
         ("Qty,Shipped,Delivered", "400,13,12", "Qty", "Delivered"),
         (
             "Qty,Received on,Received",
@@ -169,14 +170,17 @@ async fn a_delivery_with_a_column_of_received_units_offers_only_that_column() {
     let shop = shop().await;
     let said = book(&shop, "7", "SKU,Available\nMUG,40\n", &[]).await;
     said.complains("stock: ", "--column quantity=HEADER");
-    let said = book(&shop, "7", "SKU,Qty,Received\nMUG,400,\n", &[]).await;
-    said.complains("stock: ", "--column quantity=Received");
+    for cell in ["", "12pcs", "12 of 400"] {
+        let file = format!("SKU,Qty,Received on delivery\nMUG,400,{cell}\n");
+        let said = book(&shop, "7", &file, &[]).await;
+        said.complains("stock: ", "--column 'quantity=Received on delivery'");
+    }
 }
 
 #[tokio::test]
 async fn other_facts_about_a_shipment_do_not_make_a_delivery_ambiguous() {
-    let file = "sku,quantity,Received,Date shipped,Delivery note,Shipping cost,Qty to receive,Unshipped\n\
-                MUG,12,2026-12-30,46000,4711,5,3,3\n";
+    let file = "sku,quantity,Received,Date shipped,Delivery note,Cartons shipped,Ownership Units,Qty to receive,Unshipped\n\
+                MUG,12,2026-12-30,46000,4711,5,1,3,3\n";
     let shop = shop().await;
     book(&shop, "7", file, &[]).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("MUG", 52), ("TEE", 10)]));
@@ -210,11 +214,18 @@ async fn a_delivery_import_advises_to_ignore_the_ids_of_a_supplier() {
 }
 
 #[tokio::test]
+async fn the_warning_for_a_lookalike_in_a_delivery_says_to_take_booked_units_back() {
+    let said = book(&shop().await, "7", "sku,qty\nMUG.,12\n", &[]).await;
+    said.complains("warning: line 2", "take them back");
+}
+
+#[tokio::test]
 async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
     for flags in [&[][..], &["--add", "7"]] {
         let shop = shop().await;
         for (file, header) in [
             ("MUG,12\nCAP,6\n", "`sku,quantity`"),
+            ("4006381333931\n4006381333931\n", "`sku,quantity`"),
             ("Note 7\nMUG;12,00\nCAP;6,00\n", "`sku;quantity`"),
         ] {
             let said = shop.apply_with(file, flags).await;
@@ -223,7 +234,7 @@ async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
             assert!(!said.errors.contains("--column"), "{said:?}");
         }
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
-        let said = shop.import("Artikel;Menge\nMUG;12,00\n", flags).await;
+        let said = shop.import("Artikel;Menge\nMUG;12,00;x\n", flags).await;
         said.complains("stock: ", "--column sku=HEADER");
         let named = [flags, &["--column=sku=MUG", "--column=quantity=12"]].concat();
         let said = shop.import("MUG,12\nCAP,6\n", &named).await;

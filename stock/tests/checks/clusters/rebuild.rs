@@ -64,6 +64,9 @@ pub(super) async fn failovers_lose_no_order() {
     db1.kill().await.unwrap();
     pair.fail_over(0).await;
     sale.until_both_instances_sell().await;
+    db2.restart().await.unwrap();
+    run(db2, &recipe("-- to sell alone")).await;
+    sale.until_both_instances_sell().await;
     db1.restart().await.unwrap();
     let backwards = shell("mariadb-dump", db1, db2).await;
     assert!(!backwards.status.success(), "{backwards:?}");

@@ -48,12 +48,12 @@ impl Store {
 
     /// Whether the latest write has found no space.
     pub(crate) fn is_full(&self) -> bool {
-        self.transactions.commits().lack_space()
+        self.transactions.commits().is_full()
     }
 
     /// Notes that the writer has committed a forwarded change, so the database has space.
     pub(crate) fn note_forwarded_commit(&self) {
-        self.transactions.commits().note_space();
+        self.transactions.commits().note_forwarded_commit();
     }
 
     /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that

@@ -138,7 +138,7 @@ impl Commits {
     }
 
     /// Notes that another instance has committed a change for this one.
-    pub(in crate::store) fn note_space(&self) {
+    pub(in crate::store) fn note_forwarded_commit(&self) {
         let mut state = self.0.state.lock();
         if let Health::Full(_) = state.health {
             state.health = Health::Finished(Instant::now());
@@ -146,7 +146,7 @@ impl Commits {
     }
 
     /// Whether a write has found no space, and none has succeeded since.
-    pub(in crate::store) fn lack_space(&self) -> bool {
+    pub(in crate::store) fn is_full(&self) -> bool {
         matches!(self.0.state.lock().health, Health::Full(_))
     }
 
@@ -209,14 +209,14 @@ mod tests {
         commits.note_slow();
         commits.note_finished_trial();
         advance(119 * SECOND).await;
-        assert!(commits.lack_space() && !commits.needs_trial());
+        assert!(commits.is_full() && !commits.needs_trial());
         advance(SECOND).await;
-        assert!(commits.lack_space() && commits.needs_trial());
+        assert!(commits.is_full() && commits.needs_trial());
         commits.note_finished_trial();
-        assert!(!commits.lack_space());
+        assert!(!commits.is_full());
         commits.note_full();
         commits.note(entry(1));
-        assert!(!commits.lack_space());
+        assert!(!commits.is_full());
     }
 
     #[test]

@@ -103,6 +103,27 @@ async fn the_mysql_pool_replaces_connections_that_all_broke_while_idle() {
     }
 }
 
+/// A second address of one server stands for a copy of its disk, which has the same name.
+#[tokio::test]
+async fn a_move_to_another_host_with_the_same_server_name_is_a_setback() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let proxy = Proxy::start(database.server().addr()).await;
+    let setbacks = Setbacks::default();
+    let reports = setbacks.subscribe();
+    for (url, is_setback) in [
+        (database.url(), false),
+        (database.url(), false),
+        (database.url_through(&proxy), true),
+    ] {
+        let DatabaseUrl::MySql(url) = url.parse().unwrap() else {
+            panic!("it is MySQL")
+        };
+        let [writes, _] = open(&url, Access::default(), &setbacks).await.unwrap();
+        writes.acquire().await.unwrap();
+        assert_eq!(reports.has_changed().unwrap(), is_setback);
+    }
+}
+
 /// The server raises the errors with which clusters respond to `GET_LOCK`.
 #[tokio::test]
 async fn a_cluster_that_rejects_get_lock_is_distinguished_from_other_sql_errors() {

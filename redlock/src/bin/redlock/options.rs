@@ -36,7 +36,7 @@ pub(crate) enum Command {
     Preflight(Preflight),
     /// Print the completion script for a shell.
     Completions {
-        /// The shell.
+        /// The shell to print the script for.
         shell: Shell,
     },
 }
@@ -56,38 +56,38 @@ impl Command {
     }
 }
 
-/// Run a command under a lock.
+/// Run a command while holding a lock.
 ///
-/// The lock is renewed while the command runs, and released when it ends. The command finds the
-/// fencing token in REDLOCK_FENCE and the resource in REDLOCK_RESOURCE (several: one per line).
-/// With --slots, it finds the number of its slot in REDLOCK_SLOT.
+/// redlock renews the lock while the command runs, and releases it when the command exits. The
+/// command receives the fencing token in REDLOCK_FENCE, the locked names in REDLOCK_RESOURCE (one
+/// per line) and, with --slots, its slot number in REDLOCK_SLOT.
 ///
-/// If the lock cannot be renewed, the command and all its descendants get SIGTERM before it ends,
-/// and SIGKILL at its end. If the command ends by itself, its background processes continue without
-/// the lock.
+/// If the lock cannot be renewed, the command and all its descendants get SIGTERM before the lock
+/// expires, and SIGKILL when it does. If the command exits on its own, any background processes
+/// that it leaves keep running without the lock.
 ///
-/// HUP, INT, QUIT, TERM and ALRM are forwarded to the command and its descendants, and the lock is
-/// kept until they are gone. USR1 and USR2 are forwarded to the command's process group, or in
-/// the foreground of a terminal to the command. The command is stopped while redlock is stopped,
-/// and killed if redlock is killed.
+/// redlock forwards HUP, INT, QUIT, TERM and ALRM to the command and its descendants, and keeps the
+/// lock until they have all exited. It forwards USR1 and USR2 to the command's process group, or
+/// only to the command when running in the foreground of a terminal. Stopping or killing redlock
+/// stops or kills the command too.
 ///
-/// A systemd unit needs KillMode=mixed. Otherwise systemd signals each process too, and the
+/// In a systemd unit, set KillMode=mixed. Otherwise systemd also signals every process, so the
 /// command gets SIGTERM twice.
 ///
-/// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock;
-/// 69 if no quorum of nodes responds; 76 if the lock was lost; 64 for invalid options and
-/// variables; 126 or 127 if the command cannot be started or found.
+/// Exit status: the command's own, or 128 + n if signal n killed it; 75 if another client holds the
+/// lock; 69 if no quorum of nodes responds; 76 if the lock was lost; 64 if an option or variable is
+/// invalid; 126 if the command cannot be started; 127 if it cannot be found.
 #[derive(Debug, Args)]
 #[command(
-    after_long_help = "For a job that cron starts on several hosts, and that must run on one of them:
+    after_long_help = "To run a cron job on just one of several hosts:
   redlock run report --at-least 1h --max-hold 6h --if-held skip --wait 2m -- /usr/local/bin/report.sh
 Without --max-hold, a job that hangs keeps the lock, and every later run is skipped."
 )]
 pub(crate) struct Run {
-    /// The resource to lock. Several are locked all or none.
+    /// The resource to lock. If you name several, redlock locks all of them or none.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// The resource to lock, given as an option. Can be repeated.
+    /// Another way to name the resource to lock. Can be repeated.
     #[arg(
         long = "resource",
         short = 'r',
@@ -95,42 +95,43 @@ pub(crate) struct Run {
         required_unless_present = "names"
     )]
     resources: Vec<String>,
-    /// Lock any one of NAME:0, NAME:1 and so on, so that this many commands run at a time: 1 to
-    /// 64. The lock counts as held if all slots are.
+    /// Let this many commands (1 to 64) run at once, each locking one of NAME:0, NAME:1 and so on.
+    /// The lock counts as held when every slot is taken.
     #[arg(long, value_parser = slots, value_name = "COUNT", allow_negative_numbers = true)]
     pub(crate) slots: Option<usize>,
-    /// Lock as a reader, beside other readers. A run without this flag is the writer, and comes
-    /// before new readers.
+    /// Share the lock with other readers. Runs without this flag are writers, which take priority
+    /// over new readers.
     #[arg(long, short, conflicts_with = "slots")]
     pub(crate) shared: bool,
-    /// Lease time: how long the lock remains if redlock is killed.
+    /// How long the lock lasts if redlock is killed (the lease time).
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
     pub(crate) ttl: Duration,
-    /// How long to wait for the lock: a time, 0 for no wait, or forever. Default: about 16s,
-    /// which outlasts the quarantine of restarted nodes.
+    /// How long to wait for the lock: a time, 0 or forever. The default outlasts the restart guard
+    /// [default: about 16s].
     #[arg(long, value_parser = wait, value_name = "TIME")]
     pub(crate) wait: Option<Wait>,
-    /// What to do if another client holds the lock: wait, or skip the command and exit with 0 at
-    /// once. With skip, `--wait` still applies while nodes are unreachable, or when hosts tie.
+    /// Whether to wait for a held lock, or skip the command and exit with 0 immediately. With skip,
+    /// `--wait` still applies if nodes are unreachable or hosts tie.
     #[arg(long, default_value = "wait", value_name = "ACTION")]
     pub(crate) if_held: IfHeld,
-    /// Shortest time for which the resource stays locked, even if the command ends sooner or the
-    /// host crashes. At most a week, or --max-ttl with --shared.
+    /// Keep the lock at least this long, even if the command finishes sooner or the host crashes.
+    /// At most a week, or --max-ttl with --shared.
     #[arg(long, default_value = "0", value_parser = time, value_name = "TIME")]
     pub(crate) at_least: Duration,
-    /// Longest time for the command. After that it is ended as if the lock were lost, and the lock
-    /// is released when it is gone. Default: unlimited.
+    /// Terminate the command after this long, as if the lock were lost, and release the lock once
+    /// it has exited [default: unlimited].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_hold: Option<Duration>,
-    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills at once. If the lock cannot be
-    /// renewed, at most half of the ttl [default: 3s].
+    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills immediately. Capped at half the
+    /// ttl if the lock cannot be renewed [default: 3s].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) grace: Option<Duration>,
-    /// Which processes get forwarded signals and SIGTERM: all of the job, or the command first and
-    /// its descendants once it is gone. SIGKILL always reaches all.
+    /// Send SIGTERM and forwarded signals to the whole job, or to the command first and its
+    /// descendants once it has exited. SIGKILL always reaches every process.
     #[arg(long, default_value = "all", value_name = "PROCESSES")]
     pub(crate) signal: Recipients,
-    /// Readable start of the lock value, shown by `inspect`. Default: host:pid.
+    /// The holder's name, which starts the lock value and is shown by `inspect`
+    /// [default: host:pid].
     #[arg(long, value_name = "TEXT")]
     pub(crate) owner: Option<String>,
     #[command(flatten)]
@@ -156,86 +157,90 @@ impl Run {
     }
 }
 
-/// Show the holder of a resource on each node, without locking it.
+/// Show who holds a resource on each node, without locking it.
 ///
-/// The state is held, free, or unknown if it depends on a node that failed.
+/// The state is held or free, or unknown if the answer depends on a node that failed.
 ///
-/// Exit status: 0 if a quorum of nodes responded, whatever the state; else 69.
+/// Exit status: 0 if a quorum of nodes responded, regardless of the state; otherwise 69.
 #[derive(Debug, Args)]
 pub(crate) struct Inspect {
-    /// The resource.
+    /// The resource to inspect.
     #[arg(value_name = "NAME")]
     pub(crate) resource: String,
-    /// Also show the value of a key that never expires. Such a key is no lease, and may be data.
+    /// Show the value even if the key never expires, which means it is not a lease and may be data.
     #[arg(long)]
     pub(crate) include_data: bool,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
 
-/// Show the locks that are held, and their owners.
+/// List the held locks and their owners.
 ///
-/// Names are found by their token counters, with SCAN. So the list is no snapshot, and misses the
-/// locks of clients in other languages. Nodes that cannot scan are reported.
+/// redlock finds the locks by running SCAN over their token counters, so the list is not a
+/// snapshot, and it misses locks taken by clients in other languages. Any node that cannot be
+/// scanned is reported.
 ///
-/// Exit status: 0 if a quorum of nodes was scanned, else 69; 71 if the list cannot be printed.
+/// Exit status: 0 if a quorum of nodes was scanned, otherwise 69; 71 if the list cannot be printed.
 #[derive(Debug, Args)]
 pub(crate) struct List {
-    /// The start of the names, taken literally. Default: all names.
+    /// List only the names that start with this literal text. Default: all names.
     #[arg(value_name = "PREFIX")]
     pub(crate) prefix: Option<String>,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
 
-/// Print the state of a lock, and then each change: held by an owner, free, or unknown.
+/// Print the state of a lock (held by an owner, free or unknown), and then every change.
 ///
-/// It looks five times a second, so it can miss a shorter lock. It runs until a signal ends it, or
-/// until a line cannot be printed because its reader is gone.
+/// redlock checks five times per second, so it can miss a lock that is held only between two
+/// checks. It runs until a signal ends it, or until it cannot print a line because the reader has
+/// gone away.
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
-    /// The resource.
+    /// The resource to watch.
     #[arg(value_name = "NAME")]
     pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
 
-/// Release the lock of another client, and show its holder.
+/// Release another client's lock, and show who held it.
 ///
-/// Each node deletes the key only if it still holds the value that was seen there, so a lock taken
-/// in the meantime stays. The holder is not notified. It may continue to work until its next
-/// renewal fails.
+/// Each node deletes the key only if it still contains the value that redlock saw there, so a lock
+/// taken in the meantime is left alone. The holder is not notified, and may keep working until its
+/// next renewal fails.
 ///
-/// Exit status: 0 if the lock that was seen is gone from a quorum of nodes, or the resource was
-/// free; 75 if another client took it meanwhile, the holder keeps restoring it, or the key never
-/// expires; 69 if no quorum of nodes responds.
+/// Exit status: 0 if the lock that redlock saw is gone from a quorum of nodes, or the resource was
+/// already free; 75 if another client took it in the meantime, the holder keeps restoring it, or
+/// the key never expires; 69 if no quorum of nodes responds.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
-    /// The resource.
+    /// The resource to release.
     #[arg(value_name = "NAME")]
     pub(crate) resource: String,
-    /// Required: confirms that you take the lock from its holder.
+    /// Confirm that you want to take the lock from its holder (required).
     #[arg(long)]
     pub(crate) force: bool,
-    /// Also delete and show a key that never expires. Such a key is no lease, and may be data.
+    /// Delete and show the key even if it never expires, which means it is not a lease and may be
+    /// data.
     #[arg(long)]
     pub(crate) include_data: bool,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
 
-/// Show the state of every node, whether it votes, and what to fix.
+/// Check the state of every node and whether it votes, and say what to fix.
 ///
-/// It tries a lock with a short-lived key of its own, so give it the --key-prefix of `run`.
+/// The check takes a short-lived test lock, so give it the same --key-prefix as `run`.
 ///
-/// Exit status: 0 if a quorum of nodes votes, else 69. With --strict, any warning gives 69.
+/// Exit status: 0 if a quorum of nodes votes, otherwise 69. With --strict, any warning also results
+/// in 69.
 #[derive(Debug, Args)]
 pub(crate) struct Preflight {
-    /// Show every node, and the problems that cannot be detected.
+    /// Show every node, and list the problems that preflight cannot detect.
     #[arg(long, short)]
     pub(crate) verbose: bool,
-    /// Fail on any warning, such as one dead node. For monitoring.
+    /// Fail on any warning, such as one dead node. Useful for monitoring.
     #[arg(long)]
     pub(crate) strict: bool,
     #[command(flatten)]
@@ -245,12 +250,11 @@ pub(crate) struct Preflight {
 /// The lock nodes, and how to reach them.
 #[derive(Debug, Args)]
 pub(crate) struct NodeOptions {
-    /// Lock nodes: redis://, redis+cluster://, redis+sentinel:// or unix:// URLs, separated by
-    /// commas. Write rediss for TLS [default: REDLOCK_NODES]. Prefer the variable: other users can
-    /// see flags.
+    /// Comma-separated node URLs: redis://, redis+cluster://, redis+sentinel:// or unix:// (rediss
+    /// for TLS). Prefer the variable, because other users can see flags [default: REDLOCK_NODES].
     #[arg(long, value_name = "URLS")]
     pub(crate) nodes: Vec<String>,
-    /// Prefix that turns resource names into keys. Redlock clients in other languages use none or
+    /// Prefix that turns a resource name into its key. Clients in other languages use no prefix or
     /// `redlock:`.
     #[arg(
         long,
@@ -259,28 +263,27 @@ pub(crate) struct NodeOptions {
         value_name = "TEXT"
     )]
     pub(crate) key_prefix: String,
-    /// How long a node may take to respond. Connecting may take up to two seconds longer.
+    /// How long to wait for a node to respond. Connecting may take two seconds longer.
     #[arg(long, default_value = "500ms", value_parser = time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
-    /// Longest lease time used by any client. Must be the same everywhere, so prefer the variable
+    /// The longest lease that any client uses. All clients must agree, so prefer setting
     /// REDLOCK_MAX_TTL [default: 10s].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
-    /// How long a restarted node does not vote: max-ttl, off, or seconds. Default:
-    /// REDLOCK_RESTART_GUARD, else max-ttl.
+    /// How long a restarted node is kept from voting: max-ttl, off, or a number of seconds
+    /// [default: REDLOCK_RESTART_GUARD, else max-ttl].
     #[arg(long, value_parser = restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
-    /// How long nodes remember the last fencing token of a name. Each name takes memory for this
-    /// time [default: 24h].
+    /// How long nodes keep a name's last fencing token, which takes up memory [default: 24h].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) remember_tokens: Option<Duration>,
-    /// PEM file with the authorities to trust for rediss:// nodes, instead of the system's.
+    /// PEM file of the CAs to trust for rediss:// nodes, instead of the system's.
     #[arg(long, value_name = "FILE")]
     pub(crate) cacert: Option<PathBuf>,
     /// PEM file with the client certificate for rediss:// nodes.
     #[arg(long, value_name = "FILE", requires = "key")]
     pub(crate) cert: Option<PathBuf>,
-    /// PEM file with the private key of --cert.
+    /// PEM file with the private key for --cert.
     // Accept a value that starts with a hyphen. Otherwise, if the user passes the PEM text instead
     // of the file name, clap prints the private key in its error.
     #[arg(
@@ -290,8 +293,8 @@ pub(crate) struct NodeOptions {
         allow_hyphen_values = true
     )]
     pub(crate) key: Option<PathBuf>,
-    /// Print JSON, one object per line: responses on standard output, events and errors on
-    /// standard error.
+    /// Print one JSON object per line: responses on standard output, events and errors on standard
+    /// error.
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -318,18 +321,19 @@ pub(crate) fn flags_for_ttl(ttl: Duration, max_ttl: Duration) -> String {
 /// Which processes of a job get a signal first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Recipients {
-    /// The command and all its descendants. For scripts.
+    /// The command and all its descendants. Use this for scripts.
     All,
-    /// The command alone. For a program that stops its workers itself, such as Celery or gunicorn.
+    /// Only the command. Use this for programs that stop their own workers, such as Celery or
+    /// gunicorn.
     Command,
 }
 
 /// What to do if another client holds the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum IfHeld {
-    /// Wait for it, as long as `--wait` says.
+    /// Wait for the lock, for as long as `--wait` allows.
     Wait,
-    /// Do not run the command, and exit with 0.
+    /// Exit with 0 without running the command.
     Skip,
 }
 

@@ -102,8 +102,7 @@ enum Command {
     Logs(admin::Logs),
 }
 
-/// Shows each setting, its value and where it comes from: flag, variable or default. Secrets are
-/// masked.
+/// Shows each setting's value and source (flag, variable or default), with secrets masked.
 #[derive(Debug, Args)]
 struct Show {
     /// Print JSON.

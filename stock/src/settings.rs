@@ -56,119 +56,116 @@ pub const SHORTEST_TOKEN: usize = 16;
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
 pub struct Settings {
-    /// URL of the database: mysql://, mariadb:// or sqlite:. For TLS add ssl-mode, ssl-ca,
-    /// ssl-cert and ssl-key [default: sqlite:stock.db]
+    /// Database URL: mysql://, mariadb:// or sqlite:. For TLS, add ssl-mode, ssl-ca, ssl-cert and
+    /// ssl-key [default: sqlite:stock.db]
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     pub database_url: Option<Secret>,
-    /// Password of the database, not percent-encoded. Replaces the one in DATABASE_URL
+    /// Database password, not percent-encoded. Overrides the one in DATABASE_URL
     #[arg(long, env = "DATABASE_PASSWORD", hide_env_values = true)]
     pub database_password: Option<Secret>,
-    /// Maximum number of connections to a database server, 2 to 1000. Half of them are for
-    /// changes. Has no effect on SQLite
+    /// Maximum number of database connections, 2 to 1000, half of which are for changes. Ignored
+    /// with SQLite
     #[arg(long, env = "STOCK_DATABASE_CONNECTIONS", default_value = "32", value_parser = number(2..=1_000_u32))]
     pub database_connections: u32,
     /// Whether `stock serve` and `stock import --apply` migrate the database: on, or off for users
     /// without DDL rights (see `stock migrate`)
     #[arg(long, env = "STOCK_MIGRATE", default_value = "on", value_parser = switch, action = ArgAction::Set)]
     pub migrate: bool,
-    /// Do not create or update the tables, like STOCK_MIGRATE=off
+    /// Do not create or update the tables (same as STOCK_MIGRATE=off)
     #[arg(long, conflicts_with = "migrate")]
     pub no_migrate: bool,
-    /// URLs of the lock nodes, separated by commas: redis://, redis+sentinel://, redis+cluster://
-    /// or unix://. Write rediss for TLS [default: none; with SQLite, in-process nodes]
+    /// Comma-separated lock node URLs: redis://, redis+sentinel://, redis+cluster:// or unix://.
+    /// Use rediss for TLS [default: none; with SQLite, in-process nodes]
     #[arg(long, env = "REDLOCK_NODES", hide_env_values = true)]
     pub redlock_nodes: Option<Secret>,
-    /// How long a restarted lock node does not vote: max-ttl, off, or 1 to 86400 seconds
+    /// How long a restarted lock node waits before voting: max-ttl, off, or 1 to 86400 seconds
     #[arg(long, env = "REDLOCK_RESTART_GUARD", default_value = "max-ttl", value_parser = restart_guard)]
     pub redlock_restart_guard: RestartGuard,
-    /// Host name of the Redis that all instances share, for the cache and for resident records
+    /// Host name of the Redis server that all instances share for the cache and resident records
     /// [default: none]
     // Treat the host as a secret, because users sometimes put a password into it.
     #[arg(long, env = "REDIS_HOST", hide_env_values = true)]
     pub redis_host: Option<Secret>,
-    /// Port of this Redis, 1 to 65535
+    /// Port of the shared Redis, 1 to 65535
     #[arg(long, env = "REDIS_PORT", default_value = "6379", value_parser = number(1..=65_535_u16))]
     pub redis_port: u16,
-    /// Password of this Redis
+    /// Password for the shared Redis
     #[arg(long, env = "REDIS_PASSWORD", hide_env_values = true)]
     pub redis_password: Option<Secret>,
-    /// Database number in this Redis, 0 to 65535
+    /// Database number in the shared Redis, 0 to 65535
     #[arg(long, env = "REDIS_DB", default_value = "0", value_parser = number(0..=65_535_u16))]
     pub redis_db: u16,
-    /// Whether to connect to this Redis with TLS (on, off). For a private CA, set SSL_CERT_FILE
+    /// Whether to use TLS for the shared Redis: on or off. For a private CA, set SSL_CERT_FILE
     #[arg(long, env = "REDIS_TLS", default_value = "off", value_parser = switch, action = ArgAction::Set)]
     pub redis_tls: bool,
-    /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders
-    /// before the database has them. They are lost if this Redis loses data
+    /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders before
+    /// they reach the database, so losing Redis data can lose orders
     #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = word::<RepositoryKind>)]
     pub repository: RepositoryKind,
-    /// With resident: how many seconds the database may lag behind Redis, 0 to 600. Faster during
-    /// a short rush, but these orders are lost if Redis loses data
+    /// With resident, how far the database may lag behind Redis, 0 to 600 seconds. A lag speeds up
+    /// short bursts, but unwritten orders are lost if Redis loses data
     #[arg(long, env = "STOCK_RESIDENT_LAG", default_value = "0", value_parser = seconds(0..=600))]
     pub resident_lag: Duration,
-    /// Maximum number of records in the cache of this instance, 0 to 100000000
+    /// Maximum number of records in this instance's cache, 0 to 100000000
     #[arg(long, env = "STOCK_CACHE_CAPACITY", default_value = "100000", value_parser = number(0..=100_000_000_u64))]
     pub cache_capacity: u64,
-    /// Records that `stock serve` loads into the caches at its start: VARIANT/WAREHOUSE, separated
-    /// by commas. Needs REDIS_HOST
+    /// Comma-separated records that `stock serve` caches at startup, as VARIANT/WAREHOUSE ids.
+    /// Requires REDIS_HOST
     #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = record)]
     pub cache_warm: Vec<StockKey>,
-    /// Age at which log entries and closed holds are deleted, at least 1h, for example 90d
-    /// [default: never]. A request that is retried after that is applied again
+    /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h) [default:
+    /// never]. A request retried after that is applied again
     #[arg(long, env = "STOCK_RETENTION", value_parser = age)]
     pub retention: Option<Duration>,
-    /// Address and port to listen on. Port 0 is any free port. Addresses other than loopback need
-    /// a token
+    /// Address and port to listen on. Port 0 picks a free port. Non-loopback addresses require a
+    /// token
     #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = address)]
     pub bind: SocketAddr,
-    /// Token that may do everything. Clients send it as `Authorization: Bearer …`. Visible ASCII
-    /// characters, at least 16 if other machines can connect [default: none]
+    /// Token with full access, sent as `Authorization: Bearer …`. Use visible ASCII characters, at
+    /// least 16 if other machines can connect [default: none]
     #[arg(long, env = "STOCK_API_TOKEN", hide_env_values = true)]
     pub api_token: Option<Secret>,
-    /// Allowed host names, separated by commas [default: any if a token is set, else localhost and
-    /// IP addresses]
+    /// Comma-separated list of allowed host names [default: any if a token is set, else localhost
+    /// and IP addresses]
     #[arg(long, env = "STOCK_HOSTS", value_delimiter = ',', value_parser = host)]
     pub hosts: Vec<String>,
-    /// Origins of other websites that may use the service from a browser, separated by commas
+    /// Comma-separated origins of other websites that may call the service from a browser
     #[arg(long, env = "STOCK_ORIGINS", value_delimiter = ',', value_parser = origin)]
     pub origins: Vec<HeaderValue>,
     /// PEM file with the certificate chain for HTTPS [default: plain HTTP]
     #[arg(long, env = "STOCK_TLS_CERT")]
     pub tls_cert: Option<PathBuf>,
-    /// PEM file with the private key of the certificate
+    /// PEM file with the certificate's private key
     #[arg(long, env = "STOCK_TLS_KEY")]
     pub tls_key: Option<PathBuf>,
-    /// Maximum size of a request body in bytes, 1024 to 67108864
+    /// Maximum request body size, 1024 to 67108864 bytes
     #[arg(long, env = "STOCK_BODY_LIMIT", default_value = "1048576", value_parser = number(1_024..=1_usize << 26))]
     pub body_limit: usize,
-    /// Time limit for reading a request, and for responding to it, 1 to 600 seconds
+    /// Timeout for reading a request and for responding to it, 1 to 600 seconds
     #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
     pub request_timeout: Duration,
-    /// Maximum number of reads in flight, and of changes, 1 to 1000000. Others are rejected with
-    /// 503
+    /// Maximum number of reads in flight, and separately of changes, 1 to 1000000. Further requests
+    /// get 503
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
-    /// Maximum number of client connections, 1 to 1000000. Each further request in flight on an
-    /// HTTP/2 connection counts as one. Fewer are admitted if the hard limit of open files is too
-    /// low
+    /// Maximum number of client connections, 1 to 1000000. Each additional concurrent request on an
+    /// HTTP/2 connection counts as one. Lowered if the hard limit on open files is too small
     #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub clients: usize,
-    /// How long a connection may be idle, 1 to 3600 seconds. Must be longer than the idle timeout
-    /// of the load balancer
+    /// How long a connection may stay idle, 1 to 3600 seconds. Must exceed the load balancer's idle
+    /// timeout
     #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds(1..=3_600))]
     pub idle_timeout: Duration,
-    /// How long requests are still served after SIGTERM, while /readyz already responds with 503,
-    /// 0 to 600 seconds
+    /// How long to keep serving after SIGTERM while /readyz returns 503, 0 to 600 seconds
     #[arg(long, env = "STOCK_DRAIN", default_value = "5", value_parser = seconds(0..=600))]
     pub drain: Duration,
     /// How long a shutdown waits for requests in flight, 1 to 600 seconds
     #[arg(long, env = "STOCK_SHUTDOWN_TIMEOUT", default_value = "20", value_parser = seconds(1..=600))]
     pub shutdown_timeout: Duration,
-    /// Format of log lines: text or json
+    /// Log format: text or json
     #[arg(long, env = "STOCK_LOG_FORMAT", default_value = "text", value_parser = word::<LogFormat>)]
     pub log_format: LogFormat,
-    /// Log levels: off, error, warn, info, debug, trace, or target=level pairs, separated by
-    /// commas
+    /// Log filter: off, error, warn, info, debug, trace, or comma-separated target=level pairs
     #[arg(long, env = "RUST_LOG")]
     pub rust_log: Option<String>,
 }

@@ -21,7 +21,7 @@ const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
-    /// Clears the caches of all instances. After a restore of the database, add --restored.
+    /// Clears every instance's cache. Add --restored after restoring the database.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "no-migrate", "redis"]))]
     Clear(Clear),
     /// Loads records into the shared Redis.
@@ -33,7 +33,7 @@ pub(crate) enum Cache {
 
 #[derive(Debug, Args)]
 pub(crate) struct Clear {
-    /// The database was restored: also make all cursors of the change feed invalid. Works without
+    /// Also invalidate all change feed cursors, as required after a restore. Works without
     /// REDIS_HOST.
     #[arg(long)]
     restored: bool,
@@ -59,7 +59,7 @@ pub(crate) struct Warm {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Locks {
-    /// Accepts a new list of lock nodes, from REDLOCK_NODES.
+    /// Adopts REDLOCK_NODES as the new list of lock nodes.
     ///
     /// From then on, instances start only with this list. Running instances keep their old one, so
     /// restart them one after another. The database checks every change, so both lists may be in
@@ -79,14 +79,15 @@ pub(crate) enum Logs {
 
 #[derive(Debug, Args)]
 pub(crate) struct Prune {
-    /// Delete what is older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age like 90d.
+    /// Delete anything older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age such as
+    /// 90d.
     #[arg(long, value_parser = moment)]
     before: SystemTime,
     #[command(flatten)]
     settings: Settings,
 }
 
-/// Creates or updates the tables in the database.
+/// Creates or updates the database tables.
 #[derive(Debug, Args)]
 pub(crate) struct Migrate {
     #[command(flatten)]

@@ -9,7 +9,7 @@ use super::output::say;
 use crate::settings::{Settings, SettingsError};
 use crate::store::{DatabaseUrl, backup};
 
-/// Copies a SQLite database to a new file, also while the service runs.
+/// Copies a SQLite database to a new file, even while the service is running.
 ///
 /// The copy shows one moment, and has every change that was committed before the command began.
 #[derive(Debug, Args)]
@@ -20,7 +20,7 @@ pub(crate) struct Backup {
     pub(crate) settings: Settings,
 }
 
-/// Replaces a SQLite database by a backup. Stop all instances first.
+/// Replaces a SQLite database with a backup. Stop all instances first.
 ///
 /// The backup is checked before anything changes. The replaced database is kept beside the restored
 /// one.

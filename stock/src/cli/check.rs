@@ -11,7 +11,7 @@ use crate::settings::Settings;
 use crate::store::check::{self, Event, Summary, Variant};
 use crate::store::{self, DatabaseUrl};
 
-/// Compares each record with its log and its holds, also while the service runs.
+/// Compares each record with its log and holds, even while the service is running.
 ///
 /// Reads the database as of one moment, and changes nothing. Names each record that differs, and
 /// then exits with status 1. A variant with two products is only a warning.

@@ -12,7 +12,7 @@ use crate::settings::{Settings, SettingsError};
 use crate::store::copy::{self, Progress};
 use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
 
-/// Copies a SQLite database into the empty MySQL or MariaDB database of DATABASE_URL. Stop all
+/// Copies a SQLite database into the empty MySQL or MariaDB database at DATABASE_URL. Stop all
 /// instances first.
 ///
 /// Copies records, SKUs, orders and the log with its request ids, and then compares both sides.

@@ -25,10 +25,10 @@ const MOST_BYTES: usize = 64 * 1024;
 /// the service is ready, and 1 if it is not ready or does not respond.
 #[derive(Debug, Args)]
 pub(crate) struct Health {
-    /// Only check that the service responds, not its database and lock nodes.
+    /// Check only that the service responds, ignoring its database and lock nodes.
     #[arg(long)]
     live: bool,
-    /// Time limit for the response in seconds, 1 to 60.
+    /// Response timeout, 1 to 60 seconds.
     #[arg(long, default_value_t = 3, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
     timeout: u64,
     #[command(flatten)]

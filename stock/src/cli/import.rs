@@ -20,8 +20,8 @@ use crate::files::{self, Options, Source, StockFile, Survey};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings};
 
-/// Creates and resets records from a CSV file, or adds a delivery to them. Without --apply, it only
-/// says what would change.
+/// Creates and resets records from a CSV file, or adds a delivery. Without --apply, it only
+/// previews the changes.
 ///
 /// Reads the files of `stock export`, Shopify, WooCommerce, Magento and other systems, and any
 /// other with a header. Give it the settings of the running instances, so that their caches learn
@@ -30,7 +30,7 @@ use crate::settings::{RepositoryKind, Secret, Settings};
 pub(crate) struct Import {
     /// The file, or - for standard input.
     file: PathBuf,
-    /// Make the changes.
+    /// Apply the changes.
     #[arg(long)]
     apply: bool,
     /// Apply the valid rows even if others are invalid.
@@ -38,10 +38,10 @@ pub(crate) struct Import {
     skip_invalid: bool,
     #[command(flatten)]
     options: Options,
-    /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
+    /// File encoding if not UTF-8 or UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
-    /// Leave out the rows before this line, to continue an interrupted import.
+    /// Start at this line, to resume an interrupted import.
     #[arg(long, value_name = "LINE", default_value_t = 1, conflicts_with = "add")]
     from_line: u64,
     #[command(flatten)]

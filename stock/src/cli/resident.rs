@@ -40,7 +40,7 @@ pub(crate) struct Reconcile {
 /// Resident records.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Residents {
-    /// Lists resident records, and orders that were accepted but that the database rejected later.
+    /// Lists resident records, and any accepted orders that the database later rejected.
     ///
     /// The exit status is 1 if there is such an order.
     #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
@@ -48,8 +48,8 @@ pub(crate) enum Residents {
         #[command(flatten)]
         settings: Settings,
     },
-    /// Moves resident records from Redis back to the database, so that STOCK_REPOSITORY can be
-    /// changed.
+    /// Moves resident records from Redis back to the database, so that you can change
+    /// STOCK_REPOSITORY.
     ///
     /// Stop all instances first: an instance that still sells a record makes it resident again.
     #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
@@ -57,7 +57,7 @@ pub(crate) enum Residents {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
         #[arg(value_name = "RECORD")]
         records: Vec<StockKey>,
-        /// Also move records that this Redis does not have. Their waiting orders are lost.
+        /// Also move records that are missing from this Redis. Their pending orders are lost.
         #[arg(long)]
         force: bool,
         #[command(flatten)]

@@ -19,8 +19,8 @@ const VARIABLE: &str = "STOCK_TOKENS";
 #[command(next_help_heading = "Settings (each is also a variable)")]
 #[non_exhaustive]
 pub struct Tokens {
-    /// Tokens that may do only one job: SCOPE:TOKEN, separated by commas. The scopes are read,
-    /// order, monitor and admin. The rules of STOCK_API_TOKEN apply to each token [default: none]
+    /// Scoped tokens, as comma-separated SCOPE:TOKEN pairs. The scopes are read, order, monitor and
+    /// admin. Each token follows the rules for STOCK_API_TOKEN [default: none]
     #[arg(long, env = "STOCK_TOKENS", hide_env_values = true)]
     tokens: Option<Secret>,
 }

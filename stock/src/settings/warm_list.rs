@@ -17,8 +17,8 @@ use crate::domain::sku::{InvalidSku, Sku};
 /// The id of the flag `--cache-warm`.
 const FLAG: &str = "cache_warm";
 
-const HELP: &str = "Records that `stock serve` loads into the caches at its start, separated by commas: a SKU for \
-    all its warehouses, or the ids VARIANT/WAREHOUSE. Needs REDIS_HOST";
+const HELP: &str = "Comma-separated records that `stock serve` caches at startup, each a SKU (all \
+    its warehouses) or VARIANT/WAREHOUSE ids. Requires REDIS_HOST";
 
 /// The records to load into the cache.
 #[derive(Debug, Clone, Default)]

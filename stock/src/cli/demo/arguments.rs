@@ -20,23 +20,23 @@ use crate::settings::RepositoryKind;
 /// the database disagrees with what buyers were told.
 #[derive(Debug, Args)]
 pub(crate) struct Demo {
-    /// Seconds until the protected sale ends, 1 to 3600 [default: until Ctrl-C; 10 without a
+    /// Duration of the protected sale, 1 to 3600 seconds [default: until Ctrl-C; 10 without a
     /// terminal]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub(super) seconds: Option<u64>,
-    /// Number of buyers that order at the same time, 1 to 1000
+    /// Number of concurrent buyers, 1 to 1000
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u64).range(1..=1000))]
     pub(super) buyers: u64,
-    /// Number of units of each article, 1 to 1000000000. When they are sold out, the next article
-    /// goes on sale
+    /// Units of each item, 1 to 1000000000. When one item sells out, the next goes on sale
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
     pub(super) stock: u64,
     /// Locking strategy: redlock, row-lock, or resident (needs REDIS_HOST) [default:
     /// STOCK_REPOSITORY, or redlock]
     #[arg(long)]
     pub(super) repository: Option<RepositoryKind>,
-    /// Address and port of the control room. Tokens then count as for `stock serve`: addresses
-    /// other than loopback need one [default: 127.0.0.1:8080, or a free port if that is taken]
+    /// Address and port of the control room. If given, tokens apply as in `stock serve`, so
+    /// non-loopback addresses require one [default: 127.0.0.1:8080, or a free port if that is
+    /// taken]
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub(super) bind: Option<SocketAddr>,
     /// Open the control room in a browser

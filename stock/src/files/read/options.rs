@@ -11,49 +11,49 @@ use crate::domain::operation::Id;
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
-    /// Add the quantities to the stock, as the delivery with this id. Without it, they replace the
-    /// stock. A second import with the same id adds nothing twice.
+    /// Add the quantities to the stock instead of replacing it, as a delivery with this id.
+    /// Repeating the import with the same id adds nothing twice.
     #[arg(long, value_name = "ID", value_parser = delivery)]
     #[arg(conflicts_with_all = ["negative", "repeats", "absent", "below_committed", "create_only", "regroup"])]
     pub(crate) add: Option<Reference>,
-    /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME=
-    /// reads no such column. available=HEADER reads a quantity that leaves out the units of open
+    /// Choose the column for sku, variant_id, warehouse, product_id, quantity or expected. NAME=
+    /// ignores that column, and available=HEADER reads a quantity that excludes units in open
     /// orders.
     #[arg(long, value_name = "NAME=HEADER")]
     pub(crate) column: Vec<NamedColumn>,
-    /// The number of a warehouse that the file names. A number alone is for rows without a
+    /// Map a warehouse name in the file to a number. A bare number applies to rows without a
     /// warehouse.
     #[arg(long, value_name = "NAME=NUMBER")]
     pub(super) warehouse: Vec<NamedWarehouse>,
-    /// The decimal mark, if a column with numbers like 1.200 does not show it: point or comma.
+    /// Decimal mark for ambiguous numbers such as 1.200: point or comma.
     #[arg(long, value_name = "MARK", hide_possible_values = true)]
     pub(super) decimal: Option<Decimal>,
-    /// What quotes are, if the file does not show it: csv (they enclose cells) or text.
+    /// How to read ambiguous quotes: csv (they enclose cells) or text.
     #[arg(long, value_name = "KIND", hide_possible_values = true)]
     pub(super) quotes: Option<Quotes>,
-    /// What a negative quantity is: invalid or zero.
+    /// How to treat a negative quantity: invalid or zero.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "invalid")]
     pub(super) negative: Negative,
-    /// What several rows of one record do: agree on its quantity, or add their quantities.
+    /// How to treat several rows for one record: agree (their quantities must match) or add.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "agree")]
     pub(super) repeats: Repeats,
-    /// What happens to available units of records that the file lacks, in its warehouses: keep or
+    /// What to do with the available units of unlisted records in the file's warehouses: keep or
     /// zero.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "keep")]
     pub(crate) absent: Absent,
-    /// What a quantity below the units of open orders does: reject the row, or zero the available
-    /// units.
+    /// What to do if a quantity is less than open orders hold: refuse the row, or zero the
+    /// available units.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "refuse")]
     pub(crate) below_committed: BelowCommitted,
-    /// Only create records, and leave those alone that exist.
+    /// Create new records, but leave existing ones unchanged.
     #[arg(long, conflicts_with = "absent")]
     pub(crate) create_only: bool,
-    /// Give existing variants the product_id of their rows, in all warehouses. The file then needs
-    /// no quantities.
+    /// Move existing variants to the product_id in their rows, in all warehouses. Quantities are
+    /// then optional.
     #[arg(long)]
     pub(crate) regroup: bool,
 }

@@ -18,42 +18,59 @@
 //!
 //! # The algorithm
 //!
-//! The client locks a *resource* by setting its key on every *node* to a unique value, for a
-//! limited time, the *ttl* (`SET key value NX PX ttl`). One request to all nodes is a *round*. The
-//! lock is won when a *quorum* of nodes (⌊N/2⌋ + 1) grants it. Two quorums always share a node, so
-//! no two clients can win. The won lock is a *lease*. Its
-//! *validity* is the ttl, less the time since the client began to send, less the *drift* that
-//! clocks may have. If no quorum is possible, the client deletes the keys again.
+//! To lock a *resource*, the client asks every *node* to set the resource's key to a unique value
+//! for a limited time, the *ttl* (`SET key value NX PX ttl`). Sending one request to all the nodes
+//! is called a *round*. The client wins the lock if a *quorum* of nodes (⌊N/2⌋ + 1) grants it, and
+//! because any two quorums share a node, two clients cannot both win. If a quorum is out of reach,
+//! the client deletes the keys it has set.
 //!
-//! A [`Guard`] owns the lease. While the guard lives, the lease is *renewed* after at most a third
-//! of its ttl. A renewal needs a quorum of all N nodes that still hold the value. A lease that is
-//! not renewed in time is lost: [`Lease::lost`] resolves, and [`LockRequest::run`] cancels the
-//! work.
+//! The winner holds a *lease*. Its *validity*, the time for which you can rely on it, is the ttl
+//! minus the time since the client started sending, minus an allowance for clock *drift*.
 //!
-//! Every lease has a *fencing token* ([`Lease::fence`]), larger than all earlier tokens of
-//! the resource. Only the token stops a holder that was paused for longer than its lease: the
-//! protected data stores the largest token it has seen, and rejects smaller ones.
+//! A [`Guard`] owns the lease, and as long as you keep the guard, the lease is *renewed* at
+//! intervals of at most a third of its ttl. A renewal succeeds only if a quorum of all N nodes
+//! still holds the value. If the lease is not renewed in time, it is lost: [`Lease::lost`]
+//! resolves, and [`LockRequest::run`] cancels your work.
 //!
-//! A restarted node may have forgotten a valid lease. It does not vote until the longest lease is
-//! over: see [`RestartGuard`]. So fresh nodes grant no lock for about 11 s by default: `lock`
-//! waits, and `try_lock` returns an error.
+//! Every lease comes with a *fencing token* ([`Lease::fence`]), which is larger than all earlier
+//! tokens for the resource. The token is your only protection against a holder that was paused for
+//! longer than its lease, so have your data store remember the largest token it has seen and reject
+//! smaller ones.
 //!
-//! [`safety`] states the guarantees, their assumptions, and what is not guaranteed.
+//! A node that restarts may have forgotten a lease that is still valid, so it does not vote until
+//! the longest possible lease has expired (see [`RestartGuard`]). By default, this means that
+//! freshly started nodes grant no locks for about 11 s. During that time, `lock` waits and
+//! `try_lock` returns an error.
+//!
+//! See [`safety`] for what is guaranteed, under which assumptions, and what is not.
 //!
 //! # Start here
 //!
-//! The [`guide`] shows how to use locks in a program, and [`operating`] how to run their servers.
+//! The [`guide`] shows how to use locks in a program, and [`operating`] explains how to run the
+//! servers. These are the main entry points:
 //!
-//! [`Redlock::builder`] configures, [`Redlock::lock`] and [`Redlock::try_lock`] acquire. Locks are
-//! compatible with Redlock clients in other languages: their locks block ours, and ours theirs. See
-//! [`Builder::key_prefix`]. Programs without async use [`LockRequest::blocking`].
-//! [`Redlock::lock_any`] admits several clients at a time. [`Redlock::watch`] follows a leader, and
-//! [`Redlock::list`] shows the locks that are held.
+//! - [`Redlock::builder`] configures a lock manager.
+//! - [`Redlock::lock`] waits for a lock, and [`Redlock::try_lock`] fails if it is taken.
+//! - [`LockRequest::blocking`] acquires a lock in synchronous code.
+//! - [`Redlock::lock_any`] admits several clients at a time, like a semaphore.
+//! - [`Redlock::watch`] follows who holds a lock, such as an elected leader.
+//! - [`Redlock::list`] shows which locks are held.
 //!
-//! Crate features: `redis` (default) for real servers, `cluster` and `sentinel` for their URLs,
-//! `tls` for `rediss://` URLs, `tls-no-provider` for the same with your own crypto provider, `sim`
-//! for in-process nodes, `metrics` for counters and histograms (names in the module `metrics`),
-//! `cli` for the `redlock` command.
+//! The locks are compatible with Redlock clients in other languages, so their locks block yours and
+//! yours block theirs. See [`Builder::key_prefix`] for how to match their keys.
+//!
+//! # Crate features
+//!
+//! | feature | enables |
+//! |---|---|
+//! | `redis` (default) | real Redis servers |
+//! | `cluster` | Redis Cluster URLs |
+//! | `sentinel` | Sentinel URLs |
+//! | `tls` | `rediss://` URLs |
+//! | `tls-no-provider` | `rediss://` URLs, with your own crypto provider |
+//! | `sim` | simulated nodes that run in your process |
+//! | `metrics` | counters and histograms (see the `metrics` module for their names) |
+//! | `cli` | the `redlock` command |
 
 // Allow dead code unless both features are on, because real and simulated nodes each use parts that
 // the other kind does not need.

@@ -1,5 +1,5 @@
-//! Counters and histograms through the `metrics` facade. The [reference](crate::reference#metrics)
-//! lists them.
+//! Counters and histograms, reported through the `metrics` facade. See the
+//! [reference](crate::reference#metrics) for a list.
 #![cfg_attr(
     not(feature = "metrics"),
     allow(unused_variables, reason = "without the feature nothing is reported")

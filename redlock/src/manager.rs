@@ -27,14 +27,17 @@ use crate::shared::Shared;
 /// How often [`Redlock::close`] and [`Redlock::ready`] look at the nodes' state.
 const LOOK: Duration = Duration::from_millis(1);
 
-/// A lock manager over N independent nodes. Clones share connections and queues, and are cheap.
+/// A lock manager over N independent nodes. It is cheap to clone, and clones share their
+/// connections and queues.
 ///
-/// Locks are not reentrant: a task that locks a name twice waits for itself.
+/// Locks are not reentrant, so a task that locks the same name twice ends up waiting for itself.
 ///
-/// Connections and renewals run on a background thread, so a guard is renewed while its caller
-/// blocks. Dropping the last handle waits until connected nodes have responded to all releases, at
-/// most the node timeout: a program that drops its guard and returns from `main` leaves no key.
-/// After a `fork`, the child must build its own manager.
+/// Connections and renewals run on a background thread, so a lease is renewed even while your code
+/// blocks. After a `fork`, the child process must build its own manager.
+///
+/// Dropping the last handle blocks for up to the node timeout, until the connected nodes have
+/// responded to all releases. A program that drops its guard and returns from `main` therefore
+/// leaves no keys behind.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -57,13 +60,14 @@ pub struct Redlock {
 }
 
 impl Redlock {
-    /// Requests a lock, and waits for it. Await the request, or set its options first.
+    /// Requests a lock, waiting for it if it is taken. You can await the request directly, or set
+    /// its options first.
     ///
-    /// By default the request gives up after about 16 seconds. [`wait`](LockRequest::wait) changes
-    /// that, and `wait(None)` waits until the lock is free.
+    /// By default, the request gives up after about 16 seconds. Use [`wait`](LockRequest::wait) to
+    /// change the limit, or `wait(None)` to wait until the lock is free.
     ///
-    /// Nodes keep a small token counter for each name, usually for a minute after its lease; see
-    /// [`remember_tokens`](crate::Builder::remember_tokens).
+    /// The nodes keep a small token counter for each name, usually for a minute after its lease
+    /// ends. See [`remember_tokens`](crate::Builder::remember_tokens) for details.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -82,10 +86,11 @@ impl Redlock {
         )
     }
 
-    /// Requests a lock without waiting for its holder. That usually takes one attempt.
+    /// Requests a lock, failing instead of waiting if it is already held.
     ///
-    /// Clients that ask at the same moment can split the nodes, so that none of them gets a quorum.
-    /// After such a tie, the request tries again up to four times, for up to two more seconds.
+    /// This usually takes a single attempt. However, clients that ask at the same moment can split
+    /// the nodes between them so that none gets a quorum. After such a tie, the request retries up
+    /// to four times, which takes up to two more seconds.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -104,16 +109,16 @@ impl Redlock {
         self.request(Wanted::All(resource.into()), Patience::Try)
     }
 
-    /// Requests a shared lock: many readers hold it together, or one writer holds it with
-    /// [`lock`](Self::lock). It has the same options.
+    /// Requests a shared lock, which many readers can hold at once. A writer calls
+    /// [`lock`](Self::lock) to hold the name alone. Both requests take the same options.
     ///
-    /// New readers wait behind a waiting writer, and the writer waits until the present readers are
-    /// done. So a task that has the shared lock and asks for the same name again may wait for
-    /// itself.
+    /// A writer waits for the current readers to finish, and new readers queue behind it. As a
+    /// result, a task that already holds the shared lock and asks for the same name again may end
+    /// up waiting for itself.
     ///
-    /// The [token](crate::Lease::fence) is larger than every earlier writer's token, and other
-    /// readers may have the same one. So store nothing. Compare it with the token that is stored
-    /// with the data: a larger one there means that this lease is over.
+    /// A reader's [token](crate::Lease::fence) is larger than that of every earlier writer, but
+    /// other readers may have the same one, so do not store it. Instead, compare it with the token
+    /// stored with the data. If the stored token is larger, your lease is over.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -146,12 +151,12 @@ impl Redlock {
         self.try_lock(resource).shared()
     }
 
-    /// Acquires a lock like [`lock`](Self::lock), for programs without async. Blocks the thread at
-    /// most as long as the builder's [`wait`](crate::Builder::wait), by default about 16 seconds.
-    /// The lease is renewed until the guard is dropped.
+    /// Acquires a lock like [`lock`](Self::lock), but in synchronous code. It blocks the thread for
+    /// at most the builder's [`wait`](crate::Builder::wait), which is about 16 seconds by default.
+    /// The lease is renewed until you drop the guard.
     ///
-    /// This is short for `lock(resource).blocking()`. [`LockRequest::blocking`] works for every
-    /// request.
+    /// This is shorthand for `lock(resource).blocking()`. You can call [`LockRequest::blocking`] on
+    /// any other request too.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -164,18 +169,18 @@ impl Redlock {
     ///
     /// # Errors
     ///
-    /// As [`lock`](Self::lock).
+    /// Returns the same errors as [`lock`](Self::lock).
     ///
     /// # Panics
     ///
-    /// In async code, where it would block other tasks.
+    /// Panics if called from async code, where it would block other tasks.
     pub fn blocking_lock(&self, resource: impl Into<Resource>) -> Result<Guard, LockError> {
         self.lock(resource).blocking()
     }
 
-    /// Waits until a quorum of nodes votes, at most `timeout`. False if it does not: see
-    /// [`node_status`](Self::node_status). Fresh nodes vote after the [restart
-    /// guard](crate::RestartGuard), about 11 s by default.
+    /// Waits up to `timeout` for a quorum of nodes to be ready to vote, and returns whether that
+    /// happened. If it returns `false`, [`node_status`](Self::node_status) tells you why. Freshly
+    /// started nodes do not vote until the [restart guard](crate::RestartGuard) ends.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -201,26 +206,27 @@ impl Redlock {
         wait_until(timeout, is_ready).await
     }
 
-    /// Returns each node's name, and the reason if it does not vote on new locks now. The nodes
-    /// are in the configured order. Sends no request.
+    /// Returns the name of each node, in the configured order, along with the reason if it is not
+    /// currently voting on new locks. This does not send a request.
     ///
-    /// Call [`ready`](Self::ready) first. Connections open with the first request, and a node shows
-    /// no reason until an attempt to connect has ended, even if its server is dead.
+    /// Call [`ready`](Self::ready) first, because connections are only opened by the first request.
+    /// Until a connection attempt has finished, a node reports no reason even if its server is
+    /// down.
     pub fn node_status(&self) -> Vec<(String, Option<Cause>)> {
         self.shared.nodes.ineligible().collect()
     }
 
-    /// Returns the nodes that do not vote on new locks now, each with its cause and what to change.
-    /// Sends no request.
+    /// Returns the nodes that are not currently voting on new locks, each with the cause and advice
+    /// on what to change. This does not send a request.
     ///
-    /// Call [`ready`](Self::ready) first, as for [`node_status`](Self::node_status): the list is
-    /// empty before the first request.
+    /// As with [`node_status`](Self::node_status), call [`ready`](Self::ready) first, because the
+    /// list is empty until the first request.
     pub fn node_failures(&self) -> Vec<NodeFailure> {
         self.shared.nodes.rejections().flatten().collect()
     }
 
-    /// Returns the leases that this manager holds now, at most `most` of them, in any order. Sends
-    /// no request.
+    /// Returns up to `most` of the leases that this manager currently holds, in no particular
+    /// order. This does not send a request.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -250,17 +256,17 @@ impl Redlock {
         held.collect()
     }
 
-    /// Waits until every reachable node has responded to all releases, at most `timeout`. True if
-    /// these nodes are a quorum. Call this at the end of an async `main` if the manager is in a
-    /// `static`, which is never dropped.
+    /// Waits up to `timeout` for every reachable node to respond to all releases, and returns
+    /// `true` if they have done so and form a quorum. Call this at the end of an async `main` if
+    /// you keep the manager in a `static`, which is never dropped.
     ///
-    /// It releases no guard. If locks are still held, it logs a warning with their number, and the
-    /// result is the same. Their keys outlive the process by up to one ttl, so first end the tasks
-    /// that have guards.
+    /// This method does not release any guards, so end the tasks that hold them first. Otherwise
+    /// their keys outlive the process by up to one ttl. If locks are still held, it logs a warning
+    /// that says how many, but they do not affect the return value.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: it only waits.
+    /// This method is cancel safe, because it only waits.
     pub async fn close(&self, timeout: Duration) -> bool {
         let has_released = wait_until(timeout, || self.shared.nodes.has_released()).await;
         let guards = self.leases(usize::MAX).len();
@@ -302,11 +308,11 @@ impl fmt::Debug for Redlock {
     }
 }
 
-/// One held lease, as listed by [`Redlock::leases`].
+/// A held lease, as listed by [`Redlock::leases`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct HeldLease {
-    /// The locked keys: prefix and name.
+    /// The locked keys, including the key prefix.
     pub keys: Vec<String>,
     /// The fencing token.
     pub fence: FencingToken,

@@ -4,17 +4,19 @@ use super::Redlock;
 use crate::lock::{LockRequest, Patience, Wanted};
 
 impl Redlock {
-    /// Requests a lock on the first of `names` that is free, and waits for one. So at most as many
-    /// clients work at a time as there are names. [`resource`](crate::Lease::resource) says which
-    /// name it is.
+    /// Requests a lock on any one of `names`, waiting until one is free. This works like a
+    /// semaphore, because only as many clients can hold a lock at once as there are names. Call
+    /// [`resource`](crate::Lease::resource) to find out which name you got.
     ///
-    /// Each name is an ordinary lock with its own tokens, so [`lock`](Self::lock) on one of them
-    /// takes it out of use. The request begins at a random name, and a release of any name wakes
-    /// it. It never keeps two. Tasks of one process are served in about the order in which they
-    /// asked, and processes take turns. The request has the options of `lock`.
+    /// Each name is an ordinary lock with its own tokens, so you can take one out of use by calling
+    /// [`lock`](Self::lock) on it. The request accepts the same options as `lock`.
     ///
-    /// It fails with [`InvalidResource`](crate::LockError::InvalidResource) unless there are 1 to
-    /// [64](crate::MAX_ANY_NAMES) different names.
+    /// The request starts at a random name, wakes up when any of the names is released, and never
+    /// keeps more than one. Tasks within a process are served roughly in the order they asked, and
+    /// processes take turns.
+    ///
+    /// You must pass between 1 and [64](crate::MAX_ANY_NAMES) distinct names, or the request fails
+    /// with [`InvalidResource`](crate::LockError::InvalidResource).
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -29,10 +31,9 @@ impl Redlock {
         self.request(any(names), Patience::Wait(self.shared.wait))
     }
 
-    /// Requests a lock like [`lock_any`](Self::lock_any), without waiting: it makes one
-    /// attempt for each name, one after another, and then retries ties like
-    /// [`try_lock`](Self::try_lock). If all are held, the error names the one whose
-    /// lease ends first.
+    /// Requests a lock like [`lock_any`](Self::lock_any), but without waiting. It tries each name
+    /// once in turn, and then retries any ties as [`try_lock`](Self::try_lock) does. If every name
+    /// is held, the error reports the one whose lease ends first.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

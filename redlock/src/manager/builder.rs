@@ -24,7 +24,8 @@ const AFTER_QUARANTINE: Duration = Duration::from_secs(5);
 /// clock.
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
-/// Configures a [`Redlock`]. Connections open with the first lock. No runtime is needed.
+/// Configures a [`Redlock`]. You do not need a runtime to build one, because it does not connect
+/// until the first lock is requested.
 ///
 /// ```
 /// use std::time::Duration;
@@ -84,18 +85,21 @@ impl Redlock {
 }
 
 impl Builder {
-    /// Adds Redis nodes by URL. Each URL is one node. A text may have several, separated by commas.
+    /// Adds Redis nodes by URL, one node per URL. A single string may contain several URLs
+    /// separated by commas.
     ///
     /// | node | URL | feature |
     /// |---|---|---|
-    /// | a server | `redis://[user:password@]host[:port][/db]` or `unix:///path` | |
+    /// | a single server | `redis://[user:password@]host[:port][/db]` or `unix:///path` | |
     /// | a whole cluster | `redis+cluster://[user:password@]host[:port][,host[:port]…]` | `cluster` |
-    /// | the primary that Sentinels name | `redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
-    /// | any of them over TLS | `rediss` in place of `redis` | `tls` |
+    /// | a primary managed by Sentinel | `redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
+    /// | any of these over TLS | `rediss` in place of `redis` | `tls` |
     ///
-    /// A cluster needs [`RestartGuard::Off`]. In user and password, write `/` as `%2F`, `?` as
-    /// `%3F`, `#` as `%23`, `@` as `%40` and `%` as `%25`, and in a parameter `&` as `%26`. No
-    /// message shows them.
+    /// A cluster requires [`RestartGuard::Off`].
+    ///
+    /// In a user name or password, write `/` as `%2F`, `?` as `%3F`, `#` as `%23`, `@` as `%40` and
+    /// `%` as `%25`. In a query parameter, also write `&` as `%26`. User names and passwords never
+    /// appear in messages.
     #[cfg(feature = "redis")]
     pub fn nodes<I>(mut self, urls: I) -> Self
     where
@@ -116,59 +120,67 @@ impl Builder {
         self
     }
 
-    /// Sets the lease time of requests that do not set their own. Default: 10 s.
+    /// Sets the lease time for requests that do not set their own. The default is 10 s.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.limits.ttl = ttl;
         self
     }
 
-    /// Sets the longest lease of any client of these nodes. No ttl may be longer, and a restarted
-    /// node does not vote for this time. Use the same value in all clients: they only learn of
-    /// longer ones while nodes know of them. Default: 10 s.
+    /// Sets the longest lease that any client of these nodes may take. The default is 10 s.
+    ///
+    /// No ttl may exceed this value, and a restarted node is kept from voting for this long. Use
+    /// the same value in all your clients, because a client can only learn of another's longer
+    /// value while the nodes remember it.
     pub fn max_ttl(mut self, max_ttl: Duration) -> Self {
         self.limits.max_ttl = max_ttl;
         self
     }
 
-    /// Sets how long [`lock`](Redlock::lock) waits by default; `None` waits forever. Default: 5 s
-    /// longer than a restarted node does not vote, and at least 15 s.
+    /// Sets how long [`lock`](Redlock::lock) waits unless the request says otherwise. Pass `None`
+    /// to wait forever. The default is 5 s longer than the [restart guard](RestartGuard), and at
+    /// least 15 s.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
         self.wait = Some(wait.into());
         self
     }
 
-    /// Sets the [`max_hold`](crate::LockRequest::max_hold) of requests that do not set their own. A
-    /// request lifts the limit with `Duration::MAX`. Default: no limit.
+    /// Sets the [`max_hold`](crate::LockRequest::max_hold) for requests that do not set their own.
+    /// A request can lift the limit by passing `Duration::MAX`. By default there is no limit.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.max_hold = Some(max_hold);
         self
     }
 
-    /// Sets how long a round waits for slow nodes. It ends earlier once a quorum has decided. While
-    /// connections come up, at first use and after a break, it may wait two seconds longer.
+    /// Sets how long a round waits for slow nodes. A round ends sooner once a quorum has decided
+    /// the outcome. It may wait up to two seconds longer while connections are being established,
+    /// on first use or after a disconnect.
     ///
-    /// Default: three times as long as the node's latest response took, at least 50 ms and at most
-    /// 1 s. A timeout that is set here is fixed.
+    /// By default, the timeout adapts to each node: it is three times the node's latest response
+    /// time, but at least 50 ms and at most 1 s. A timeout that you set here stays fixed.
     pub fn node_timeout(mut self, timeout: Duration) -> Self {
         self.limits.node_timeout = timeout.min(CENTURY);
         self.limits.longest_node_timeout = self.limits.node_timeout;
         self
     }
 
-    /// Sets the clock drift allowed during a lease, as a fraction of its ttl. 2 ms are added.
-    /// Default: 0.01.
+    /// Sets how much clock drift to allow for during a lease, as a fraction of its ttl. A fixed
+    /// 2 ms is added on top. The default is 0.01.
     pub fn drift_factor(mut self, factor: f64) -> Self {
         self.limits.drift_factor = factor;
         self
     }
 
-    /// Sets how long nodes keep the token counter of a name after its last use. Each name takes
-    /// memory on each node for this time. Without its counter, tokens still grow if the clocks of
-    /// the clients differ by less than the time since the last lease. No `max_ttl` may be longer.
+    /// Sets how long the nodes keep a name's token counter after its last use. This must be at
+    /// least as long as any client's `max_ttl`.
     ///
-    /// By default a counter lives for about a minute, and then the node's [floor](crate::safety)
-    /// stands in for it. Where that is not possible, as on a cluster, it lives for 24 hours.
-    /// [`Redlock::preflight`] names such nodes.
+    /// Each name takes up memory on every node for this long. Once its counter has expired, tokens
+    /// still increase as long as the clients' clocks differ by less than the time since the last
+    /// lease.
+    ///
+    /// By default, a counter lives for about a minute, after which the node's
+    /// [floor](crate::safety) stands in for it. Where that is not possible, such as on a cluster,
+    /// the counter lives for 24 hours. [`Redlock::preflight`] tells you which nodes this applies
+    /// to.
     pub fn remember_tokens(mut self, time: Duration) -> Self {
         self.limits.remember = Some(time.min(CENTURY));
         self
@@ -181,32 +193,36 @@ impl Builder {
         self
     }
 
-    /// Sets the readable start of every lock value, shown by [`inspect`](Redlock::inspect). A
-    /// request can have [its own](crate::LockRequest::owner). Default: `host:pid`.
+    /// Sets the readable label at the start of every lock value, which
+    /// [`inspect`](Redlock::inspect) shows as the holder. A request can set [its
+    /// own](crate::LockRequest::owner). The default is `host:pid`.
     pub fn owner(mut self, owner: impl Into<String>) -> Self {
         self.owner = Some(owner.into());
         self
     }
 
-    /// Sets how long a restarted node does not vote, so that it cannot grant a lock whose holder it
-    /// has forgotten. While this leaves no quorum, `lock` waits, and the error of `try_lock` says
-    /// how long it lasts. Default: [`RestartGuard::MaxTtl`].
+    /// Sets how long a restarted node is kept from voting, so that it cannot grant a lock whose
+    /// holder it has forgotten. The default is [`RestartGuard::MaxTtl`].
+    ///
+    /// While this leaves too few nodes for a quorum, `lock` waits, and `try_lock` returns an error
+    /// that says how much time is left.
     pub fn restart_guard(mut self, guard: RestartGuard) -> Self {
         self.restart_guard = guard;
         self
     }
 
-    /// Builds a manager that only looks, for tools and monitors. It does not tell the nodes its
-    /// [`max_ttl`](Self::max_ttl), so it cannot prolong the quarantine for other clients. In return
-    /// it takes no locks: every ttl is too long for it.
+    /// Makes the manager an observer, for tools and monitors that only look at locks. An observer
+    /// does not report its [`max_ttl`](Self::max_ttl) to the nodes, so it cannot lengthen the
+    /// restart guard for other clients. In return, it cannot take locks: every ttl is rejected as
+    /// too long.
     pub fn observer(mut self) -> Self {
         self.is_observer = true;
         self
     }
 
-    /// Derives all random choices and the time of day from `seed`, so that a simulation on a paused
-    /// clock replays. Managers with the same seed use the same owner values: never use this with
-    /// real nodes.
+    /// Derives all random choices and the time of day from `seed`, so that you can replay a
+    /// simulation on a paused clock. Never use this with real nodes, because managers with the same
+    /// seed generate the same lock values.
     #[cfg(feature = "sim")]
     pub fn simulation(mut self, seed: u64) -> Self {
         self.seed = Some(seed);
@@ -222,11 +238,12 @@ impl Builder {
         self
     }
 
-    /// Checks the settings and returns the manager. Does no I/O and needs no runtime.
+    /// Checks the settings and builds the manager. This does no I/O and does not need a runtime.
     ///
     /// # Errors
     ///
-    /// Returns the first mistake found, as the [`ConfigError`] that carries its value.
+    /// Returns a [`ConfigError`] for the first invalid setting it finds, including the offending
+    /// value.
     pub fn build(self) -> Result<Redlock, ConfigError> {
         let limits = self.limits;
         let guard = self.restart_guard;

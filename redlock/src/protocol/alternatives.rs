@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::protocol::resource::{InvalidName, Resource, shorten};
 
-/// The most names that [`lock_any`](crate::Redlock::lock_any) takes. A waiting task has a place in
-/// the queue of each name, and its process asks the nodes for each.
+/// The maximum number of names that [`lock_any`](crate::Redlock::lock_any) accepts. A waiting task
+/// joins the queue for every name, and its process asks the nodes for each of them.
 pub const MAX_ANY_NAMES: usize = 64;
 
 /// One of the names.

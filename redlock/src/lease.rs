@@ -32,8 +32,9 @@ use crate::protocol::renewal::Pace;
 use crate::protocol::resource::{Claim, Resource};
 use crate::round::nodes::Nodes;
 
-/// A held lock, as [`run`](crate::LockRequest::run) lends it to the work. It can be watched and
-/// extended, but only its guard can release it.
+/// The lease on a held lock. You get one by dereferencing a [`Guard`](crate::Guard), or as the
+/// argument that [`run`](crate::LockRequest::run) passes to your work. You can watch and extend a
+/// lease, but only its guard can release it.
 #[derive(Clone)]
 pub struct Lease {
     inner: Arc<Inner>,
@@ -127,14 +128,30 @@ impl Lease {
         lease
     }
 
-    /// Returns the fencing token. It is larger than the token of every earlier lease of the
-    /// resource. Only readers of a shared lock may have the token of other readers.
+    /// Returns the fencing token, which is larger than the token of every earlier lease on the
+    /// resource. The only exception is that readers of a shared lock may have the same token as
+    /// each other.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = redlock::SimNode::new("a");
+    /// # let redlock = redlock::Redlock::builder().node(node.clone()).build()?;
+    /// # let other_process = redlock::Redlock::builder().node(node).build()?;
+    /// // The first lease is not renewed, so it expires and another process gets the lock.
+    /// let stale = redlock.lock("order:42").renew(false).await?;
+    /// let current = other_process.lock("order:42").wait(None).await?;
+    ///
+    /// // A store that has seen the current token can reject the stale holder's writes.
+    /// assert!(stale.fence() < current.fence());
+    /// # Ok(()) }
+    /// ```
     pub fn fence(&self) -> FencingToken {
         self.inner.grant.token
     }
 
-    /// Returns what is locked. After [`lock_any`](crate::Redlock::lock_any), this is the one name
-    /// that was free.
+    /// Returns the locked resource. After [`lock_any`](crate::Redlock::lock_any), this is the one
+    /// name that you got.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -152,33 +169,87 @@ impl Lease {
         resource.get_or_init(|| Box::new(Resource::of_keys(grant.claim.keys(), grant.prefix_len)))
     }
 
-    /// Whether another process held this lock or waited for it in the second before the nodes
-    /// granted it. It is a hint for holders that can keep their turn short. It is false after a
-    /// request that does not wait.
+    /// Returns whether another process held this lock, or was waiting for it, in the second before
+    /// the nodes granted it. Treat it as a hint to keep your turn short if you can. It is always
+    /// `false` after a request that does not wait.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let guard = redlock.lock("outbox").await?;
+    /// let batch_size = if guard.was_contended() { 10 } else { 1000 };
+    /// assert_eq!(batch_size, 1000); // no other process wanted the lock
+    /// # guard.release().await?;
+    /// # Ok(()) }
+    /// ```
     pub fn was_contended(&self) -> bool {
         self.inner.grant.was_contended
     }
 
-    /// Returns the remaining validity. Zero once the lease is lost or released.
+    /// Returns how much longer the lease is valid, or zero once it has been lost or released.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// use std::time::Duration;
+    ///
+    /// let guard = redlock.lock("import").ttl(Duration::from_secs(5)).renew(false).await?;
+    /// assert!(guard.validity() > Duration::from_secs(4));
+    ///
+    /// tokio::time::sleep(Duration::from_secs(5)).await;
+    /// assert_eq!(guard.validity(), Duration::ZERO);
+    /// # Ok(()) }
+    /// ```
     pub fn validity(&self) -> Duration {
         self.remaining(self.inner.nodes.clock.now())
             .unwrap_or_default()
     }
 
-    /// Whether the lease is valid now. Work that must be under the lock has to end within
-    /// [`validity`](Self::validity).
+    /// Returns whether the lease is valid right now. Work that needs the lock must also finish
+    /// within the remaining [`validity`](Self::validity).
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let guard = redlock.lock("import").await?;
+    /// let lease: redlock::Lease = guard.clone();
+    /// assert!(lease.is_valid());
+    ///
+    /// guard.release().await?;
+    /// assert!(!lease.is_valid());
+    /// # Ok(()) }
+    /// ```
     pub fn is_valid(&self) -> bool {
         !self.validity().is_zero()
     }
 
-    /// Resolves when the lease is over, with the reason. Any number of tasks may wait. The future
-    /// does not keep the lease alive.
+    /// Waits until the lease is over, and returns the reason.
     ///
-    /// A hung node cannot delay the future: it resolves at the end of the validity at the latest.
+    /// The future resolves no later than the end of the validity, even if a node hangs. Any number
+    /// of tasks can wait at once, and waiting does not keep the lease alive.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// # async fn slow_import() { std::future::pending().await }
+    /// use redlock::LossReason;
+    /// use std::time::Duration;
+    ///
+    /// let guard = redlock.lock("import").max_hold(Duration::from_secs(60)).await?;
+    /// let outcome = tokio::select! {
+    ///     () = slow_import() => Ok(()),
+    ///     reason = guard.lost() => Err(reason),
+    /// };
+    /// assert_eq!(outcome, Err(LossReason::MaxHold));
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: it only watches.
+    /// This method is cancel safe, because it only watches the lease.
     pub fn lost(&self) -> impl Future<Output = LossReason> + Send + use<> {
         let lease = self.clone();
         background::with_timers(async move {
@@ -195,18 +266,32 @@ impl Lease {
         })
     }
 
-    /// Extends the lease to `ttl` from now, and never shortens it. Later renewals use this ttl.
+    /// Extends the lease to `ttl` from now, but never shortens it. Later renewals also use this
+    /// ttl.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// use std::time::Duration;
+    ///
+    /// let guard = redlock.lock("import").ttl(Duration::from_secs(1)).renew(false).await?;
+    /// guard.extend(Duration::from_secs(5)).await?;
+    /// assert!(guard.validity() > Duration::from_secs(4));
+    /// # guard.release().await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
-    /// [`ExtendError::Lost`] if the lease is over, or no quorum can hold it.
-    /// [`ExtendError::Unavailable`] if no quorum responded: the lease stays as it was.
-    /// [`ExtendError::InvalidTtl`] without I/O.
+    /// - [`ExtendError::Lost`] if the lease is over, or a quorum can no longer hold it.
+    /// - [`ExtendError::Unavailable`] if too few nodes responded. The lease is unchanged.
+    /// - [`ExtendError::InvalidTtl`] if `ttl` is invalid. No request is sent.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: if the future is dropped, the lease stays as it was. Some nodes may keep the
-    /// key longer.
+    /// This method is cancel safe. If you drop the future, the lease is unchanged, although some
+    /// nodes may keep the key for longer.
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
         let nodes = &self.inner.nodes;
         nodes

@@ -35,11 +35,11 @@ use crate::protocol::limits::Access;
 use crate::protocol::resource::{Resource, shorten};
 use crate::shared::Shared;
 
-/// A request for a lock. Set its options, then await it for the guard, or [`run`](Self::run) work
-/// under the lock. A program without async calls [`blocking`](Self::blocking).
+/// A request for a lock. After setting its options, either await it to get a [`Guard`], or call
+/// [`run`](Self::run) to do some work under the lock. In synchronous code, call
+/// [`blocking`](Self::blocking) instead.
 ///
-/// The request is a future that owns a handle of the manager, so it can be spawned or joined as it
-/// is:
+/// The request is a future that owns a handle to the manager, so you can spawn or join it directly:
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -53,12 +53,13 @@ use crate::shared::Shared;
 ///
 /// # Cancel safety
 ///
-/// Dropping the future releases what it has acquired. If a node cannot be reached, its key expires
-/// with the ttl at the latest.
+/// Dropping the future releases anything it has acquired. On a node that cannot be reached, the key
+/// expires after the ttl at the latest.
 ///
 /// # Panics
 ///
-/// In a tokio runtime that was built without timers. Other executors need no tokio runtime.
+/// Panics if polled in a tokio runtime that was built without timers. On other executors, you do
+/// not need a tokio runtime at all.
 #[must_use = "nothing is locked until the request is awaited"]
 pub struct LockRequest {
     shared: Arc<Shared>,
@@ -93,45 +94,51 @@ impl LockRequest {
         self
     }
 
-    /// Sets the lease time. Default: the builder's.
+    /// Sets the lease time. Defaults to the builder's [`ttl`](crate::Builder::ttl).
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.terms.options.ttl = ttl;
         self
     }
 
-    /// Sets how long to wait for the lock; `None` waits forever. A round in progress is finished,
-    /// which takes the node timeout at most. Default: the builder's. With this, a
-    /// [`try_lock`](crate::Redlock::try_lock) waits too.
+    /// Sets how long to wait for the lock. Pass `None` to wait forever. Defaults to the builder's
+    /// [`wait`](crate::Builder::wait).
+    ///
+    /// If time runs out during a round, the round is allowed to finish, which takes at most the
+    /// node timeout. Setting this option makes even a [`try_lock`](crate::Redlock::try_lock) wait.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
         self.terms.patience = Patience::Wait(wait.into());
         self
     }
 
-    /// Sets whether the lease is renewed while the guard lives. Default: true.
+    /// Sets whether the lease is renewed for as long as you keep the guard. The default is `true`.
     pub fn renew(mut self, renew: bool) -> Self {
         self.terms.options.renew = renew;
         self
     }
 
-    /// Limits how long the lock may be held, renewals included. Then the lease is lost, with
-    /// [`MaxHold`](crate::LossReason::MaxHold). Its keys stay until the guard is dropped or they
-    /// expire, so after a stuck holder other clients get the lock up to one ttl later. Default: the
-    /// builder's.
+    /// Limits how long the lock may be held, including renewals. Defaults to the builder's
+    /// [`max_hold`](crate::Builder::max_hold).
+    ///
+    /// When the limit is reached, the lease is lost with the reason
+    /// [`MaxHold`](crate::LossReason::MaxHold). Its keys remain until the guard is dropped or they
+    /// expire, so if the holder is stuck, other clients may have to wait up to one more ttl.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.terms.options.max_hold = Some(max_hold);
         self
     }
 
-    /// Keeps the resource locked for `time` from its acquisition, also if the guard is released
-    /// sooner or the process ends. So a short job runs once, although several hosts start it at
-    /// different times. Default: zero.
+    /// Keeps the resource locked for at least `time` after it is acquired, even if you release the
+    /// guard sooner or the process exits. Use this to make a short job run only once when several
+    /// hosts start it at different times. The default is zero.
     ///
-    /// The limit is a week, and [`max_ttl`](crate::Builder::max_ttl) for a reader. The ttl becomes
-    /// at least `time`, but never more than `max_ttl`. For a longer `time`, a quorum of nodes
-    /// prolongs the key before the request succeeds, which costs one more round trip. The lease is
-    /// valid and renewed as usual. [`Guard::release`] gives the key to reachable nodes that lack
-    /// it. The resource is free early if a quorum lacks the key, for example after restarts without
-    /// data.
+    /// `time` can be up to a week, or up to [`max_ttl`](crate::Builder::max_ttl) for a reader. The
+    /// ttl is raised to cover `time`, but never beyond `max_ttl`. If `time` is longer than that, a
+    /// quorum of nodes extends the key before the request succeeds, which costs one more round
+    /// trip. The lease itself is valid and renewed as usual.
+    ///
+    /// The resource becomes free early if a quorum of nodes lacks the key, for example after they
+    /// restart without their data. [`Guard::release`] copies the key to any reachable nodes that
+    /// lack it.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -151,10 +158,12 @@ impl LockRequest {
         self
     }
 
-    /// Asks for a token above `stored`, the largest that the protected data has seen. At most
-    /// [`MAX_FENCE_FLOOR`](crate::MAX_FENCE_FLOOR). Needed only if the data rejects a new token: a
-    /// client's clock once ran ahead, and the nodes have lost their counters since. The `i64` of an
-    /// SQL column converts into a token:
+    /// Asks for a token larger than `stored`, the largest token that the protected data has seen.
+    /// `stored` must not exceed [`MAX_FENCE_FLOOR`](crate::MAX_FENCE_FLOOR).
+    ///
+    /// You only need this if your data store rejects a new token, which happens when a client's
+    /// clock once ran ahead and the nodes have since lost their counters. You can convert the `i64`
+    /// from an SQL column into a token:
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -171,9 +180,11 @@ impl LockRequest {
         self
     }
 
-    /// Sets what other clients see as the holder of this lock: at most 128 printable ASCII
-    /// characters. The owner never changes during a lease, so such a lease is neither handed to
-    /// another task nor taken over from one. Default: the builder's.
+    /// Sets the label that other clients see as the holder of this lock, up to 128 printable ASCII
+    /// characters. Defaults to the builder's [`owner`](crate::Builder::owner).
+    ///
+    /// Because the owner never changes during a lease, a lease with its own owner is never handed
+    /// over to another task, or taken over from one.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -191,9 +202,9 @@ impl LockRequest {
     /// Acquires the lock, runs `work` with the lease, and releases the lock. If the lease is lost,
     /// `work` is cancelled at its next await.
     ///
-    /// `work` is an async closure: write `async |lease| { … }`, and not `|lease| async { … }`. The
-    /// compiler rejects the second form with "implementation of `AsyncFnOnce` is not general
-    /// enough".
+    /// `work` must be an async closure, so write `async |lease| { … }` rather than
+    /// `|lease| async { … }`. The compiler rejects the second form with "implementation of
+    /// `AsyncFnOnce` is not general enough".
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -210,8 +221,8 @@ impl LockRequest {
     ///
     /// # Errors
     ///
-    /// [`RunError::Lock`] if the lock was not acquired. [`RunError::Lost`] if the lease was lost,
-    /// even if the work ended at the same moment.
+    /// Returns [`RunError::Lock`] if the lock was not acquired. Returns [`RunError::Lost`] if the
+    /// lease was lost, even if the work finished at the same moment.
     ///
     /// # Cancel safety
     ///
@@ -231,12 +242,13 @@ impl LockRequest {
         }
     }
 
-    /// Acquires the lock in a program without async. It blocks the thread for as long as `.await`
-    /// would wait.
+    /// Acquires the lock in synchronous code, blocking the thread for as long as `.await` would
+    /// wait.
     ///
-    /// Dropping the guard outside a tokio runtime blocks too, until a quorum has confirmed the
-    /// release, at most the node timeout. So the lock is free when `main` returns, even if the
-    /// manager is in a `static`. [`Guard::blocking_release`] also says whether the lease was lost.
+    /// Outside a tokio runtime, dropping the guard also blocks, for up to the node timeout, until a
+    /// quorum has confirmed the release. The lock is therefore free when `main` returns, even if
+    /// the manager is in a `static`. Use [`Guard::blocking_release`] if you also want to know
+    /// whether the lease was lost.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -251,11 +263,11 @@ impl LockRequest {
     ///
     /// # Errors
     ///
-    /// The same as when the request is awaited.
+    /// Returns the same errors as awaiting the request.
     ///
     /// # Panics
     ///
-    /// In async code on tokio, where it would block other tasks.
+    /// Panics if called from async code on tokio, where it would block other tasks.
     pub fn blocking(self) -> Result<Guard, LockError> {
         match background::runtime() {
             Ok(runtime) => runtime.block_on(self).map(Guard::into_blocking),

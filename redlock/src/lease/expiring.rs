@@ -9,24 +9,26 @@ use crate::background;
 const RECHECK: Duration = Duration::from_millis(250);
 
 impl Lease {
-    /// Resolves when no more than `margin` of the validity is left, or the lease is over. Work can
-    /// then stop in good order while it still has the lock. [`lost`](Self::lost) is too late for
-    /// that.
+    /// Waits until at most `margin` of the validity is left, or the lease is over. This gives your
+    /// work time to stop cleanly while it still holds the lock, whereas [`lost`](Self::lost) only
+    /// resolves once it is too late.
     ///
-    /// The validity runs low when renewals fail or are switched off, and at the end of
-    /// [`max_hold`](crate::LockRequest::max_hold). A sudden loss, such as a deleted key, gives no
-    /// warning: check [`validity`](Self::validity) to see what is left. Renewals go on, so the
-    /// lease may still recover.
+    /// The validity runs low when renewals fail or are turned off, and as the lease approaches its
+    /// [`max_hold`](crate::LockRequest::max_hold). A sudden loss, such as a deleted key, comes
+    /// without warning, so check [`validity`](Self::validity) to see how much time you have.
+    /// Renewals continue in the meantime, so the lease may still recover.
     ///
     /// Choose a `margin` of at most half the ttl. A healthy lease is renewed when about two thirds
-    /// of its ttl are left, so a larger margin may be reached although nothing is wrong. If the
-    /// ttl is a second or more, a renewal is tried at least twice before half of it is left.
+    /// of its ttl remain, so a larger margin may be reached even though nothing is wrong. With a
+    /// ttl of a second or more, renewal is attempted at least twice before the halfway point.
     ///
-    /// Any number of tasks may wait. The future does not keep the lease alive.
+    /// Any number of tasks can wait at once, and waiting does not keep the lease alive.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: it only watches.
+    /// This method is cancel safe, because it only watches the lease.
+    ///
+    /// # Examples
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -40,6 +42,7 @@ impl Lease {
     /// tokio::select! {
     ///     () = import_rows() => {}
     ///     () = guard.expiring(Duration::from_secs(3)) => {
+    ///         assert!(guard.validity() <= Duration::from_secs(3));
     ///         if guard.is_valid() {
     ///             save_progress().await;
     ///         }

@@ -16,20 +16,23 @@ use crate::metrics;
 use crate::round::{Round, Until};
 use crate::shared::Shared;
 
-/// A held lock. Its lease is renewed while the guard lives, and released when it is dropped.
+/// A held lock. The lease is renewed for as long as you keep the guard, and released when you drop
+/// it.
 ///
-/// Dropping the guard sends the release to every node without waiting, and needs no runtime.
-/// [`release`](Self::release) waits for a quorum and returns the result. If a task of this process
-/// waits for the same keys with the same ttl, the lease may be handed over to that task instead,
-/// with the next token and without a request. Only the guard of a
-/// [`blocking`](crate::LockRequest::blocking) request waits when it is dropped.
+/// Dropping the guard sends the release to every node and does not need a runtime. It does not wait
+/// for the responses, unless the guard came from a [`blocking`](crate::LockRequest::blocking)
+/// request. To wait for a quorum and get the result, call [`release`](Self::release).
 ///
-/// The methods of its [`Lease`] show the fencing token and the validity, and extend the lease. The
-/// guard does not protect work that continues after [`is_valid`](Lease::is_valid) has turned false.
-/// Watch [`lost`](Lease::lost), or use [`run`](crate::LockRequest::run), which does.
+/// If another task in this process is waiting for the same keys with the same ttl, the lease may be
+/// handed over to it instead. That task gets the next token without a request to the nodes.
 ///
-/// A guard cannot be cloned. `guard.clone()` compiles, but gives a [`Lease`], which holds nothing:
-/// the lock is released when the guard is dropped. To share the lock, put the guard into an
+/// The guard dereferences to a [`Lease`], whose methods let you read the fencing token, check the
+/// validity and extend the lease. Work that continues after [`is_valid`](Lease::is_valid) turns
+/// false is not protected, so watch [`lost`](Lease::lost), or let [`run`](crate::LockRequest::run)
+/// do that for you.
+///
+/// A guard cannot be cloned. Although `guard.clone()` compiles, it returns a [`Lease`], which does
+/// not keep the lock held once the guard is dropped. To share the lock, put the guard in an
 /// [`Arc`].
 ///
 /// ```
@@ -78,22 +81,24 @@ impl Guard {
         self
     }
 
-    /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node
-    /// timeout. Nodes that have not confirmed by then are told as soon as they respond.
+    /// Releases the lock, and waits up to the node timeout for a quorum of nodes to confirm. Nodes
+    /// that have not confirmed by then receive the release as soon as they respond again.
     ///
-    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than
-    /// `max_ttl`, the release first tries to give the key to the nodes that lack it. It tries for
-    /// one more node timeout, which is too short if a node hangs or is far away.
+    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name locked for longer
+    /// than `max_ttl`, this method first tries to copy the key to any nodes that lack it. It allows
+    /// one extra node timeout for that, which is not enough for a node that is hung or far away.
     ///
     /// # Errors
     ///
-    /// [`ReleaseError::Expired`] if the lease was lost before. Work that ended in between was not
-    /// protected.
+    /// Returns [`ReleaseError::Expired`] if the lease had already been lost. Any work that finished
+    /// after the loss was not protected.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: if the future is dropped before it has sent the release, the guard is dropped
-    /// too, and releases.
+    /// This method is cancel safe. If you drop the future before it has sent the release, the guard
+    /// is dropped with it, which releases the lock.
+    ///
+    /// # Examples
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -114,16 +119,16 @@ impl Guard {
         background::with_timers(pin!(self.release_in_runtime())).await
     }
 
-    /// Releases the lock like [`release`](Self::release), in a program without async.
-    /// [`LockRequest::blocking`](crate::LockRequest::blocking) has an example.
+    /// Releases the lock like [`release`](Self::release), but in synchronous code. See
+    /// [`LockRequest::blocking`](crate::LockRequest::blocking) for an example.
     ///
     /// # Errors
     ///
-    /// [`ReleaseError::Expired`] if the lease was lost before.
+    /// Returns [`ReleaseError::Expired`] if the lease had already been lost.
     ///
     /// # Panics
     ///
-    /// In async code on tokio, where it would block other tasks.
+    /// Panics if called from async code on tokio, where it would block other tasks.
     pub fn blocking_release(mut self) -> Result<(), ReleaseError> {
         match background::runtime() {
             Ok(runtime) => runtime.block_on(self.release()),
@@ -201,7 +206,7 @@ impl Guard {
     }
 }
 
-/// The guard owns the lease: its methods show whether the lock is still held.
+/// Gives access to the guard's lease, whose methods tell you whether the lock is still held.
 impl Deref for Guard {
     type Target = Lease;
 

@@ -15,7 +15,7 @@ use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS, default_own
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LockError {
-    /// Another client holds the resource, or several have kept asking for it at the same moment.
+    /// Another client holds the resource, or several clients kept asking for it at the same moment.
     #[error(
         "{}`{resource}` {}",
         if *has_several_names { "one of " } else { "" },
@@ -29,18 +29,19 @@ pub enum LockError {
     Contended {
         /// The requested resource.
         resource: String,
-        /// The rest of the holder's lease, or `max_ttl` if the key never expires. It is an upper
-        /// bound if the holder releases, and says nothing if the holder renews. If several clients
-        /// have blocked each other, it is a random pause of at most a second.
+        /// The time left on the holder's lease, or `max_ttl` if the key never expires. The lock is
+        /// free sooner if the holder releases it, and may stay held indefinitely if the holder
+        /// renews it. If several clients blocked each other, this is a random pause of up to a
+        /// second.
         retry_after: Duration,
-        /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client
-        /// has set it. `None` if no client is known to hold a quorum of nodes, for example because
-        /// several ask at the same moment.
+        /// The lock's [owner](crate::Builder::owner), or its raw value if another kind of client
+        /// set it. This is `None` if no client is known to hold a quorum of nodes, for example
+        /// because several are asking at the same moment.
         holder: Option<String>,
-        /// Whether keys that never expire leave no quorum. Such a key is no lease, and may be data
-        /// of an application, so the message does not show it.
+        /// Whether keys that never expire make a quorum impossible. Such a key is not a lease and
+        /// may be application data, so the error message does not show its value.
         never_expires: bool,
-        /// Whether a reader was rejected because 256 processes read already.
+        /// Whether a reader was rejected because 256 processes already hold the shared lock.
         too_many_readers: bool,
         /// Whether `resource` has several names, of which some may be free.
         #[doc(hidden)]
@@ -52,7 +53,7 @@ pub enum LockError {
         #[doc(hidden)]
         is_tie: bool,
     },
-    /// No quorum of nodes granted the lock, because nodes did not respond or do not vote.
+    /// Too few nodes granted the lock, because the others did not respond or are not voting.
     #[error(
         "no quorum of lock nodes granted `{resource}`: {}{}",
         list(nodes),
@@ -64,10 +65,10 @@ pub enum LockError {
         resource: String,
         /// Each node that failed, with its own cause.
         nodes: Vec<NodeFailure>,
-        /// Whether no retry can succeed until settings change, for example a password.
+        /// Whether retrying is pointless until you change a setting, such as a password.
         is_lasting: bool,
     },
-    /// The lock was not free within the time to wait.
+    /// The lock did not become free before the wait ran out.
     #[error("`{resource}` was not acquired within {waited:.1?}: {last}")]
     #[non_exhaustive]
     TimedOut {
@@ -78,7 +79,7 @@ pub enum LockError {
         /// Why the last round failed.
         last: Box<LockError>,
     },
-    /// The ttl cannot make a lease. No I/O was done unless the problem is
+    /// The ttl is not usable for a lease. No request was sent, unless the problem is
     /// [`UsedUp`](TtlProblem::UsedUp).
     #[error("ttl of {ttl:?} is invalid: {problem}")]
     #[non_exhaustive]
@@ -88,10 +89,10 @@ pub enum LockError {
         /// What is wrong with it.
         problem: TtlProblem,
     },
-    /// The `max_hold` is zero. No I/O was done.
+    /// `max_hold` is zero. No request was sent.
     #[error("max_hold of zero is invalid: it must be above zero")]
     InvalidMaxHold,
-    /// Too few tokens are left above the requested floor. No I/O was done.
+    /// The requested floor leaves too few tokens above it. No request was sent.
     #[error(
         "fence_floor of {floor} is invalid: at most {} is allowed",
         crate::protocol::fencing::MAX_FENCE_FLOOR
@@ -101,40 +102,41 @@ pub enum LockError {
         /// The requested floor.
         floor: u64,
     },
-    /// The resource cannot be locked. No I/O was done.
+    /// The resource cannot be locked. No request was sent.
     #[error("resource `{resource}` is invalid: {reason}")]
     #[non_exhaustive]
     InvalidResource {
-        /// The resource, shortened.
+        /// The resource, truncated if it is long.
         resource: String,
         /// What is wrong with it, and what is allowed.
         reason: String,
     },
-    /// The request's owner would make the lock's value hard to read. No I/O was done.
+    /// The request's owner would make the lock's value hard to read. No request was sent.
     #[error("owner `{owner}` is invalid: at most 128 printable ASCII characters are allowed")]
     #[non_exhaustive]
     InvalidOwner {
-        /// The owner given, shortened.
+        /// The rejected owner, truncated if it is long.
         owner: String,
     },
 }
 
-/// Why [`Redlock::list`](crate::Redlock::list) has no list.
+/// Why [`Redlock::list`](crate::Redlock::list) failed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ListError {
-    /// No quorum of nodes could scan its keys, so a held lock might be missed.
+    /// Fewer than a quorum of nodes could scan their keys, so the list might have missed a held
+    /// lock.
     #[error("no quorum of lock nodes could scan: {}", list(nodes))]
     #[non_exhaustive]
     Unavailable {
         /// Each node that failed, with its own cause.
         nodes: Vec<NodeFailure>,
     },
-    /// The prefix is longer than any name. No I/O was done.
+    /// The prefix is longer than any name can be. No request was sent.
     #[error("prefix `{prefix}` is invalid: at most {} bytes are allowed", MAX_NAME)]
     #[non_exhaustive]
     InvalidPrefix {
-        /// The prefix given, shortened.
+        /// The rejected prefix, truncated if it is long.
         prefix: String,
     },
 }
@@ -143,17 +145,17 @@ pub enum ListError {
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ExtendError {
-    /// The lease is over and cannot come back.
+    /// The lease is over and cannot be recovered.
     #[error("the lease is lost: {0}")]
     Lost(LossReason),
-    /// No quorum of nodes responded in time. The lease stays as it was; a retry may succeed.
+    /// Too few nodes responded in time. The lease is unchanged, and a retry may succeed.
     #[error("no quorum of lock nodes responded: {}", list(nodes))]
     #[non_exhaustive]
     Unavailable {
         /// Each node that failed, with its own cause.
         nodes: Vec<NodeFailure>,
     },
-    /// The new ttl is invalid. The lease stays as it was.
+    /// The new ttl is invalid. The lease is unchanged.
     #[error("ttl of {ttl:?} is invalid: {problem}")]
     #[non_exhaustive]
     InvalidTtl {
@@ -164,14 +166,14 @@ pub enum ExtendError {
     },
 }
 
-/// Why [`LockRequest::run`](crate::LockRequest::run) has no value.
+/// Why [`LockRequest::run`](crate::LockRequest::run) failed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RunError {
-    /// The lock was not acquired. The work never started.
+    /// The lock was not acquired, so the work never started.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// The lease was lost. The work was cancelled, or it ended after the loss.
+    /// The lease was lost, so the work was either cancelled or finished after the loss.
     #[error("the lease was lost during the work: {0}")]
     Lost(LossReason),
 }
@@ -180,7 +182,7 @@ pub enum RunError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReleaseError {
-    /// The lease was over before the release, so another client may have had the lock meanwhile.
+    /// The lease had already ended, so another client may have held the lock in the meantime.
     #[error("the lease was lost before its release: {0}")]
     Expired(LossReason),
 }
@@ -192,7 +194,7 @@ pub enum LossReason {
     /// Its validity ran out before a renewal succeeded.
     #[error("its validity ran out")]
     Deadline,
-    /// So many nodes lost the lease that no quorum can hold it.
+    /// So many nodes lost the lease that a quorum can no longer hold it.
     #[error("a quorum of nodes no longer holds it")]
     Quorum,
     /// It was held for as long as its `max_hold` allows.
@@ -204,9 +206,9 @@ pub enum LossReason {
 }
 
 impl LockError {
-    /// Whether another client holds the lock, or held it until the time to wait was over. Clients
-    /// that keep blocking each other count too. Otherwise the nodes or the request are the
-    /// reason.
+    /// Returns whether the request failed because another client holds the lock, or held it until
+    /// the wait ran out. Clients that keep blocking each other also count as contention. If this
+    /// returns `false`, the problem lies with the nodes or the request itself.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -221,9 +223,12 @@ impl LockError {
         matches!(self.reason(), Self::Contended { .. })
     }
 
-    /// Returns when the lock is free if its holder neither renews nor releases, or when restarted
-    /// nodes vote again. After repeated ties between clients, it is a short random pause. `None` if
-    /// the time is unknown, or if the request can never succeed.
+    /// Returns how long to wait before trying again, or `None` if that is unknown or the request
+    /// can never succeed.
+    ///
+    /// This is the time until the holder's lease expires, assuming it is neither renewed nor
+    /// released, or the time until restarted nodes vote again. After repeated ties between clients,
+    /// it is a short random pause.
     pub fn retry_after(&self) -> Option<Duration> {
         match self.reason() {
             Self::Contended { retry_after, .. } => Some(*retry_after),
@@ -247,8 +252,8 @@ impl LockError {
 }
 
 impl RunError {
-    /// Whether the work never started because another client holds the lock. False for a lease
-    /// that was lost.
+    /// Returns whether the work never started because another client holds the lock. A lost lease
+    /// does not count as contention.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -264,8 +269,8 @@ impl RunError {
         matches!(self, Self::Lock(error) if error.is_contended())
     }
 
-    /// Returns [`LockError::retry_after`] if the work never started. `None` for a lease that was
-    /// lost, because a part of the work may be done.
+    /// Returns [`LockError::retry_after`] if the work never started. If the lease was lost, it
+    /// returns `None`, because part of the work may already be done.
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Lock(error) => error.retry_after(),
@@ -274,7 +279,7 @@ impl RunError {
     }
 }
 
-/// Lets one error type serve a function that locks and releases:
+/// Lets you use a single error type in a function that both locks and releases:
 ///
 /// ```
 /// async fn pay(redlock: &redlock::Redlock) -> Result<(), redlock::RunError> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::protocol::limits::TtlProblem;
 
-/// A mistake in the configuration. Each variant carries the value, never a password.
+/// A mistake in the configuration. The error includes the offending value, but never a password.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
@@ -14,12 +14,12 @@ pub enum ConfigError {
     /// Two nodes are the same server, which would vote twice.
     #[error("lock nodes `{first}` and `{second}` are the same server")]
     DuplicateNode {
-        /// The node as it was given first.
+        /// The node that was listed first.
         first: String,
-        /// The node that is the same server.
+        /// The later node, which is the same server.
         second: String,
     },
-    /// A node whose restarts go unnoticed, with the restart guard on.
+    /// The restart guard is on, but restarts of this node cannot be detected.
     #[error(
         "restarts of lock node `{node}` go unnoticed: set `restart_guard(RestartGuard::Off)` if this is acceptable"
     )]
@@ -27,7 +27,7 @@ pub enum ConfigError {
         /// The node's name.
         node: String,
     },
-    /// A URL that cannot be read.
+    /// A URL could not be parsed.
     #[error("lock node `{url}` is not a valid URL: {reason}")]
     InvalidUrl {
         /// The URL, without its password.
@@ -35,7 +35,7 @@ pub enum ConfigError {
         /// What is wrong with it, and what is allowed.
         reason: String,
     },
-    /// A certificate or a key for TLS that cannot be used.
+    /// A TLS certificate or key cannot be used.
     #[error("the {what} cannot be used: {reason}")]
     #[non_exhaustive]
     InvalidCertificate {
@@ -44,59 +44,59 @@ pub enum ConfigError {
         /// What is wrong with it, and what is expected.
         reason: String,
     },
-    /// A default ttl that cannot make a lease.
+    /// The default ttl is not usable for a lease.
     #[error("ttl of {ttl:?} is invalid: {problem}")]
     InvalidTtl {
-        /// The ttl given.
+        /// The configured ttl.
         ttl: Duration,
         /// What is wrong with it.
         problem: TtlProblem,
     },
-    /// The longest lease is shorter than the default one.
+    /// `max_ttl` is shorter than the default ttl.
     #[error(
         "max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: raise `Builder::max_ttl` equally in all clients"
     )]
     MaxTtlBelowTtl {
-        /// The longest lease given.
+        /// The configured `max_ttl`.
         max_ttl: Duration,
         /// The default lease time.
         ttl: Duration,
     },
-    /// A longest lease that would outlive its token counter.
+    /// `max_ttl` is so long that a lease could outlive its token counter.
     #[error(
         "max_ttl of {max_ttl:?} is too long: at most the remember_tokens of {allowed:?} is allowed"
     )]
     MaxTtlTooLong {
-        /// The longest lease given.
+        /// The configured `max_ttl`.
         max_ttl: Duration,
-        /// The longest possible.
+        /// The largest `max_ttl` allowed.
         allowed: Duration,
     },
-    /// A drift factor outside of its range.
+    /// The drift factor is out of range.
     #[error("drift_factor of {factor} is invalid: expected 0 to 0.5")]
     InvalidDriftFactor {
-        /// The factor given.
+        /// The configured factor.
         factor: f64,
     },
-    /// A node timeout of zero.
+    /// The node timeout is zero.
     #[error("node_timeout of {timeout:?} is invalid: it must be above zero")]
     InvalidNodeTimeout {
-        /// The timeout given.
+        /// The configured timeout.
         timeout: Duration,
     },
-    /// A default `max_hold` of zero.
+    /// The default `max_hold` is zero.
     #[error("max_hold of zero is invalid: it must be above zero")]
     InvalidMaxHold,
-    /// An owner label that would make values hard to read.
+    /// The owner label would make lock values hard to read.
     #[error("owner `{owner}` is invalid: at most 128 printable ASCII characters are allowed")]
     InvalidOwner {
-        /// The label given, shortened.
+        /// The rejected label, truncated if it is long.
         owner: String,
     },
-    /// A key prefix that is too long or reserved.
+    /// The key prefix is too long or reserved.
     #[error("key_prefix `{prefix}` is invalid: {reason}")]
     InvalidKeyPrefix {
-        /// The prefix given, shortened.
+        /// The rejected prefix, truncated if it is long.
         prefix: String,
         /// What is wrong with it, and what is allowed.
         reason: String,

@@ -13,23 +13,24 @@ pub(crate) const TOOK_OVER: &str = "a replica took over recently";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Cause {
-    /// No response within the node timeout.
+    /// The node did not respond within the node timeout.
     #[error("timeout")]
     Timeout,
-    /// No connection: refused, reset, closed or unreachable.
+    /// The connection was refused, reset or closed, or the server is unreachable.
     #[error("no connection")]
     Refused,
-    /// Wrong user or password, or a user who may not run the commands the lock needs.
+    /// The user name or password is wrong, or the user may not run the commands that locking needs.
     #[error("not authorized")]
     Auth,
-    /// The key holds something that is no lock: another type, or a value that never expires.
-    /// Redisson keeps a hash there.
+    /// The key holds something other than a lock: either another data type, such as the hash that
+    /// Redisson stores, or a value that never expires.
     #[error("wrong type")]
     WrongType,
-    /// The server was started or promoted so recently that it may lack a lease that still stands.
+    /// The server was started or promoted so recently that it may be missing a lease that is still
+    /// valid.
     #[error("started recently, does not vote for another {}", shown(*remaining))]
     Quarantined {
-        /// How long the node still does not vote.
+        /// The time until the node votes again.
         remaining: Duration,
     },
     /// Another node is the same server, which would vote twice.
@@ -38,33 +39,33 @@ pub enum Cause {
         /// The other node's name.
         other: String,
     },
-    /// The node is a replica and takes no writes.
+    /// The node is a replica, so it does not accept writes.
     #[error("replica")]
     Replica,
-    /// The server rejects requests for now: it loads its data, is out of memory, has too many
-    /// clients, runs a long script …
+    /// The server is temporarily rejecting requests, for example because it is loading its data, is
+    /// out of memory, has too many clients or is running a long script.
     #[error("not ready")]
     NotReady,
-    /// Too many requests wait for this node already. The node was left out of the round.
+    /// The node was left out of the round because too many requests are already waiting for it.
     #[error("backlog full")]
     Backlog,
-    /// The resource cannot be a lock key, so the node was not asked.
+    /// The resource cannot be used as a lock key, so the node was not asked.
     #[error("invalid resource")]
     InvalidResource,
-    /// The node's response does not fit the request.
+    /// The node's response does not match the request.
     #[error("unexpected response")]
     Protocol,
 }
 
-/// One node that failed, and why.
+/// A node that failed, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeFailure {
-    /// The node's name: its URL without user and password.
+    /// The node's name, which is its URL without the user name and password.
     pub node: String,
-    /// The kind of failure, to act on.
+    /// The kind of failure, for your code to act on.
     pub cause: Cause,
-    /// Text from the node or the system, for people. May be empty.
+    /// A human-readable message from the node or the system. It may be empty.
     pub detail: String,
 }
 
@@ -139,7 +140,7 @@ pub fn join_failures(failures: impl IntoIterator<Item = impl fmt::Display>) -> S
     lines.collect::<Vec<_>>().join("; ")
 }
 
-/// The response of a [`Node`](crate::Node) that failed.
+/// The error that a [`Node`](crate::Node) responds with when a request fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeError {
     cause: Cause,
@@ -151,7 +152,7 @@ pub struct NodeError {
 }
 
 impl NodeError {
-    /// A request that may have reached the node and has no usable response.
+    /// Creates an error for a request that may have reached the node, but got no usable response.
     pub fn new(cause: Cause, detail: impl Into<String>) -> Self {
         let is_lasting = cause == Cause::Auth;
         Self {
@@ -164,7 +165,8 @@ impl NodeError {
         }
     }
 
-    /// A request that never left this process, so there is nothing to clean up.
+    /// Creates an error for a request that never left this process, so there is nothing to clean
+    /// up.
     pub fn unsent(cause: Cause, detail: impl Into<String>) -> Self {
         Self {
             sent: false,
@@ -185,7 +187,8 @@ impl NodeError {
         Self { sent: true, ..self }
     }
 
-    /// The same failure, which no retry can fix. A failure with [`Cause::Auth`] always is one.
+    /// Marks the failure as one that retrying cannot fix. Failures with [`Cause::Auth`] are always
+    /// marked this way.
     #[must_use]
     pub fn into_lasting(self) -> Self {
         Self {
@@ -228,17 +231,18 @@ impl NodeError {
         &self.detail
     }
 
-    /// Whether only a change of settings can fix it. A lock does not wait if this leaves no quorum.
+    /// Returns whether the failure will last until a setting is changed. If such failures make a
+    /// quorum impossible, a lock request fails instead of waiting.
     pub fn is_lasting(&self) -> bool {
         self.is_lasting
     }
 
-    /// The kind of failure.
+    /// Returns the kind of failure.
     pub fn cause(&self) -> &Cause {
         &self.cause
     }
 
-    /// Whether the request may have taken effect.
+    /// Returns whether the request may have taken effect.
     pub fn sent(&self) -> bool {
         self.sent
     }

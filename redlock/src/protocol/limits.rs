@@ -32,25 +32,25 @@ pub(crate) fn millis(ttl: Duration) -> u64 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TtlProblem {
-    /// Clock drift alone uses it up.
+    /// The allowance for clock drift would use up the whole ttl.
     #[error("it must be above the drift of {drift:?}")]
     NotAboveDrift {
-        /// The drift at this ttl.
+        /// The drift allowance for this ttl.
         drift: Duration,
     },
-    /// Longer than any client of these nodes may hold a lease.
+    /// The ttl is longer than any client of these nodes may hold a lease.
     #[error("at most {max_ttl:?} is allowed; `Builder::max_ttl` raises this, in all clients alike")]
     AboveMax {
-        /// The longest lease, see [`Builder::max_ttl`](crate::Builder::max_ttl).
+        /// The limit, as set by [`Builder::max_ttl`](crate::Builder::max_ttl).
         max_ttl: Duration,
     },
-    /// The nodes' responses took so long that nothing was left of the lease.
+    /// The nodes took so long to respond that nothing was left of the lease.
     #[error("nothing was left of it when the round ended after {round:?}")]
     UsedUp {
         /// How long the round took.
         round: Duration,
     },
-    /// The time of [`hold_at_least`](crate::LockRequest::hold_at_least) is too long.
+    /// The time passed to [`hold_at_least`](crate::LockRequest::hold_at_least) is too long.
     #[error("`hold_at_least` allows at most a week")]
     AboveWeek,
 }

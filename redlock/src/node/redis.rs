@@ -52,22 +52,24 @@ use crate::node::connection::{Connection, Progress, Step, Transport};
 use crate::node::{Node, NodeStatus, Peers, Request, Responder, Subscriber};
 use crate::rng::Rng;
 
-/// A lock node that is a Redis server, a whole Redis Cluster, or the primary that Sentinels name.
+/// A lock node backed by a Redis server, a whole Redis Cluster, or a primary managed by Sentinel.
 ///
-/// The node connects at its first use, and sends all requests in order over one connection. After a
-/// break it reconnects, with growing pauses. While the server cannot be reached, requests fail at
-/// once. It needs Redis 6.2 or Valkey, and a user with the permissions that [`crate::operating`]
-/// lists under "Passwords and permissions".
+/// The node connects on first use and sends all requests in order over a single connection. If the
+/// connection breaks, it reconnects with increasing delays, and requests fail immediately for as
+/// long as the server is unreachable.
 ///
-/// With a key prefix, the prefix and `~redlock:*` can replace `~*`. Without `+info` locks work, but
-/// restarts are not recognised: the node logs a warning, and a restarted server votes at once. A
-/// Redis Cluster of one shard works like a plain server, but the names of one lock need a common
-/// hash tag there.
+/// You need Redis 6.2 or Valkey, and a user with the permissions listed under "Passwords and
+/// permissions" in [`crate::operating`]. If you use a key prefix, you can replace `~*` with a
+/// pattern for that prefix plus `~redlock:*`. Locks work without `+info`, but restarts then go
+/// undetected, so a restarted server votes immediately. The node logs a warning in that case.
 ///
-/// # Programs that use Redis already
+/// A Redis Cluster with a single shard works like a plain server, except that all the names in one
+/// lock must share a hash tag.
 ///
-/// The node needs a connection of its own, because a pool or a `ConnectionManager` hides restarts
-/// of the server. So share the [`Client`], which has the address and the settings:
+/// # If your program already uses Redis
+///
+/// The node needs its own connection, because a pool or a `ConnectionManager` would hide server
+/// restarts from it. What you can share is the [`Client`], which holds the address and settings:
 ///
 /// ```
 /// use redlock::redis::Client;
@@ -79,9 +81,9 @@ use crate::rng::Rng;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// | connections of the program | made from the same client |
+/// | if your program uses | create it from the same client with |
 /// |---|---|
-/// | `ConnectionManager` (feature `connection-manager` of redis) | `ConnectionManager::new(client)` |
+/// | `ConnectionManager` (redis feature `connection-manager`) | `ConnectionManager::new(client)` |
 /// | `bb8-redis` | `RedisConnectionManager::new(client.get_connection_info().clone())` |
 /// | `deadpool-redis` | `Config::from_connection_info(client.get_connection_info().clone())` |
 pub struct RedisNode {
@@ -95,22 +97,23 @@ pub struct RedisNode {
 }
 
 impl RedisNode {
-    /// Returns a node by URL, as [`Builder::nodes`](crate::Builder::nodes) takes them.
+    /// Creates a node from a URL in any of the forms that [`Builder::nodes`](crate::Builder::nodes)
+    /// accepts.
     ///
     /// # Errors
     ///
-    /// [`ConfigError::InvalidUrl`].
+    /// Returns [`ConfigError::InvalidUrl`] if the URL is invalid.
     pub fn open(url: &str) -> Result<Self, ConfigError> {
         Self::by_url(url, Dialer::new())
     }
 
-    /// Returns a node by a `rediss://`, `rediss+cluster://` or `rediss+sentinel://` URL, with the
-    /// certificate of a private authority, a client certificate, or both.
+    /// Creates a node from a `rediss://`, `rediss+cluster://` or `rediss+sentinel://` URL, using a
+    /// private CA certificate, a client certificate, or both.
     ///
     /// # Errors
     ///
-    /// [`ConfigError::InvalidUrl`], also for a URL without TLS, and
-    /// [`ConfigError::InvalidCertificate`].
+    /// Returns [`ConfigError::InvalidUrl`] if the URL is invalid or does not use TLS, and
+    /// [`ConfigError::InvalidCertificate`] if a certificate or key cannot be used.
     #[cfg(feature = "tls-no-provider")]
     pub fn open_with_tls(
         url: &str,
@@ -142,8 +145,9 @@ impl RedisNode {
         Self::by_url(url, dialer)
     }
 
-    /// Returns a node by a client of the redis crate, for settings that no URL has. The node turns
-    /// on `TCP_NODELAY`, and keep-alive probes unless the client has its own.
+    /// Creates a node from a client of the redis crate, for settings that a URL cannot express. The
+    /// node turns on `TCP_NODELAY`, and also keep-alive probes unless the client configures its
+    /// own.
     #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
         Self::at(client.get_connection_info().clone(), Dialer::new())
@@ -200,12 +204,12 @@ impl RedisNode {
         })
     }
 
-    /// Returns a node whose client is made anew before each connection, for example with a password
-    /// that rotates. `find` may block. At most four calls of it run at a time. For Sentinel, use a
-    /// `redis+sentinel://` URL, which is safe across a failover.
+    /// Creates a node that calls `find` for a new client before each connection, for example to
+    /// pick up a rotating password. `find` may block, and at most four calls to it run at a time.
     ///
-    /// Behind a factory, a failover can lose locks that the new master has not received, and no
-    /// guard detects that in time; see [`safety`](crate::safety).
+    /// If the server behind a factory fails over, locks that the new primary has not received can
+    /// be lost, and the restart guard cannot detect that in time (see [`safety`](crate::safety)).
+    /// For Sentinel, use a `redis+sentinel://` URL instead, which is safe across a failover.
     pub fn from_client_factory<F, R>(name: impl Into<String>, find: F) -> Self
     where
         F: Fn() -> R + Send + Sync + 'static,
@@ -227,18 +231,19 @@ impl RedisNode {
         )
     }
 
-    /// Returns a node that is a whole Redis Cluster, for settings that a `redis+cluster://` URL
-    /// does not have.
+    /// Creates a node backed by a whole Redis Cluster, for settings that a `redis+cluster://` URL
+    /// cannot express.
     ///
-    /// The connection must send each command to the right server
-    /// (`redis::cluster_async::ClusterConnection`), and must not retry
-    /// (`ClusterClientBuilder::retries(0)`). Restarts are not noticed, so the restart guard must be
-    /// off.
+    /// The connection must route each command to the right server, as
+    /// `redis::cluster_async::ClusterConnection` does, and it must not retry, so set
+    /// `ClusterClientBuilder::retries(0)`. You must also turn the restart guard off, because
+    /// restarts cannot be detected.
     ///
-    /// The cluster rejects names whose counter would be in another slot (a stray brace: `a}b`,
-    /// `{}x`), and several names without a common hash tag.
+    /// The cluster rejects a lock on several names unless they share a hash tag. It also rejects a
+    /// name with a stray brace, such as `a}b` or `{}x`, because its counter would land in a
+    /// different slot.
     ///
-    /// The example needs the features `cluster-async` and `tokio-comp` of the crate `redis`.
+    /// This example needs the `cluster-async` and `tokio-comp` features of the `redis` crate.
     ///
     /// ```
     /// use std::time::Duration;

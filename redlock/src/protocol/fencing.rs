@@ -14,14 +14,14 @@ use crate::failpoint::planted;
 /// Largest token: Lua counts in doubles, which are exact up to here (2^53 − 1).
 pub(crate) const MAX_TOKEN: u64 = (1 << 53) - 1;
 
-/// Largest floor that [`fence_floor`](crate::LockRequest::fence_floor) takes: the tokens left above
-/// it are enough for centuries of acquisitions, so no floor can use up a resource's tokens.
+/// The largest floor that [`fence_floor`](crate::LockRequest::fence_floor) accepts. It leaves
+/// enough tokens for centuries of acquisitions, so no floor can exhaust a resource's tokens.
 pub const MAX_FENCE_FLOOR: u64 = MAX_TOKEN - (1 << 40);
 
-/// A number that grows with every lock of a resource, over all clients and nodes.
+/// A number that increases every time a resource is locked, across all clients and nodes.
 ///
-/// Protected data stores the largest token it has seen, and rejects smaller ones. A token is below
-/// 2^53, so it fits a `BIGINT` column and a JSON number.
+/// To protect your data, store the largest token you have seen alongside it, and reject smaller
+/// ones. Tokens are below 2^53, so they fit in a `BIGINT` column or a JSON number.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -42,7 +42,7 @@ pub struct FencingToken(u64);
 impl FencingToken {
     pub(crate) const ZERO: Self = Self(0);
 
-    /// A token by its number; `None` above 2^53 − 1.
+    /// Creates a token from a number, or returns `None` if the number is above 2^53 − 1.
     pub const fn new(number: u64) -> Option<Self> {
         if number <= MAX_TOKEN {
             Some(Self(number))
@@ -51,7 +51,7 @@ impl FencingToken {
         }
     }
 
-    /// The number.
+    /// Returns the token as a number.
     pub const fn get(self) -> u64 {
         self.0
     }
@@ -96,12 +96,12 @@ impl TryFrom<i64> for FencingToken {
     }
 }
 
-/// A number that is no fencing token.
+/// The error returned when a number is not a valid fencing token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{number} is no fencing token: expected 0 to {}", MAX_TOKEN)]
 #[non_exhaustive]
 pub struct InvalidToken {
-    /// The number given.
+    /// The rejected number.
     pub number: i64,
 }
 

@@ -51,11 +51,11 @@ pub(crate) struct InvalidName {
     pub(crate) reason: String,
 }
 
-/// The subject of a lock: one name or several, locked all or none.
+/// The thing you lock: either one name, or several that are locked all together or not at all.
 ///
-/// Order and repetition do not matter: `["a", "b"]`, `["b", "a"]` and `["a", "b", "a"]` are the
-/// same resource, so two callers cannot dead-lock by naming keys in another order. A name is 1 to
-/// 1,024 bytes; it is checked when the lock is asked for.
+/// Order and duplicates do not matter. `["a", "b"]`, `["b", "a"]` and `["a", "b", "a"]` are all the
+/// same resource, so two callers cannot deadlock by listing names in a different order. Each name
+/// must be 1 to 1,024 bytes long, which is checked when you request the lock.
 ///
 /// ```
 /// use redlock::Resource;
@@ -89,7 +89,7 @@ impl Resource {
         )
     }
 
-    /// The names, sorted and each once.
+    /// Returns the names, sorted and without duplicates.
     pub fn names(&self) -> &[String] {
         &self.names
     }
@@ -201,10 +201,10 @@ impl<S: AsRef<str>> FromIterator<S> for Resource {
     }
 }
 
-/// The keys of one attempt, and the value that they hold if it succeeds.
+/// The keys that one attempt tries to lock, and the value they will hold if it succeeds.
 ///
-/// Each attempt has its own value. So a late grant of an old attempt can neither block nor release
-/// a new one.
+/// Each attempt uses its own value, so a late grant for an old attempt can neither block nor
+/// release a new one.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Claim {
     keys: Arc<[String]>,
@@ -216,8 +216,9 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim on `keys` (prefix included) by `value`. A value that begins with `redlock:shared`
-    /// gets a tab before it, so that no client takes it for a list of readers.
+    /// Creates a claim that sets `keys` (including their prefix) to `value`. If the value starts
+    /// with `redlock:shared`, a tab is prepended so that no client mistakes it for a list of
+    /// readers.
     pub fn new(keys: Arc<[String]>, value: impl Into<Box<str>>) -> Self {
         let counters = keys.iter().map(|key| counter_key(key)).collect();
         let mut value = value.into();
@@ -233,7 +234,7 @@ impl Claim {
         }
     }
 
-    /// Makes this the claim of a reader, which holds the keys together with other readers.
+    /// Turns this into a reader's claim, which holds the keys together with other readers.
     pub fn shared(self) -> Self {
         // Replace line breaks in the value, because the lock key stores its readers as lines.
         Self {
@@ -243,40 +244,40 @@ impl Claim {
         }
     }
 
-    /// Whether the claim is that of a reader.
+    /// Returns whether this is a reader's claim.
     pub fn is_shared(&self) -> bool {
         !self.marks.is_empty()
     }
 
-    /// The marks of waiting writers, one a lock key. While one is there, a node rejects new
-    /// readers. Only for readers.
+    /// Returns the keys that waiting writers set as marks, one per lock key. A node rejects new
+    /// readers while such a mark exists. The list is empty unless this is a reader's claim.
     pub fn marks(&self) -> &[String] {
         &self.marks
     }
 
-    /// Sets how long the fencing counters live after their last use. Default: 24 hours.
+    /// Sets how long the fencing counters live after their last use. The default is 24 hours.
     #[must_use]
     pub fn remembered_for(self, remember: Duration) -> Self {
         Self { remember, ..self }
     }
 
-    /// How long the fencing counters live after each request that uses them. A node may drop a
-    /// counter sooner, if it keeps a number that is at least as large for all names.
+    /// Returns how long the fencing counters live after each request that uses them. A node may
+    /// drop a counter sooner if it keeps a number for all names that is at least as large.
     pub fn remember(&self) -> Duration {
         self.remember
     }
 
-    /// The lock keys, prefix included.
+    /// Returns the lock keys, including their prefix.
     pub fn keys(&self) -> &Arc<[String]> {
         &self.keys
     }
 
-    /// The keys of the fencing counters, one a lock key, in the same order.
+    /// Returns the keys of the fencing counters, one per lock key and in the same order.
     pub fn counters(&self) -> &[String] {
         &self.counters
     }
 
-    /// The value every key must hold for the claim to stand.
+    /// Returns the value that every key must hold for the claim to be valid.
     pub fn value(&self) -> &str {
         &self.value
     }

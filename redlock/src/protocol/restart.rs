@@ -8,18 +8,23 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 
-/// How long a restarted node does not vote on new locks.
+/// How long a restarted node is kept from voting on new locks. This period is called its
+/// *quarantine*.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestartGuard {
-    /// The longest lease, its drift, and one second because uptimes are whole seconds. Clients tell
-    /// each other their `max_ttl` through the nodes, but it should be the same in all of them. This
-    /// is the default, and lasts about 11 s with the default `max_ttl`.
+    /// Wait for the longest lease plus its drift allowance, and one more second because servers
+    /// report their uptime in whole seconds. This is the default, and lasts about 11 s with the
+    /// default `max_ttl`.
+    ///
+    /// Clients learn each other's `max_ttl` through the nodes, but you should still use the same
+    /// value in all of them.
     #[default]
     MaxTtl,
-    /// A fixed time, independent of the leases.
+    /// Wait for a fixed time, however long the leases are.
     For(Duration),
-    /// No quarantine. Safe only if nodes never lose their data, or in tests.
+    /// Let a restarted node vote immediately. This is only safe in tests, or if your nodes never
+    /// lose their data.
     Off,
 }
 

@@ -17,7 +17,7 @@ use crate::round::{Until, Verdict};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Inspection {
-    /// One entry per node, in the order of the configuration.
+    /// One entry per node, in the configured order.
     pub nodes: Vec<NodeInspection>,
 }
 
@@ -25,7 +25,7 @@ pub struct Inspection {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeInspection {
-    /// The node's name: its URL without user and password.
+    /// The node's name, which is its URL without the user name and password.
     pub node: String,
     /// The node's response.
     pub state: NodeState,
@@ -37,14 +37,14 @@ pub struct NodeInspection {
 pub enum NodeState {
     /// None of the resource's keys is held.
     Free,
-    /// A key is held. Of several keys, this is the first held one.
+    /// A key is held. If the resource has several keys, this describes the first one that is held.
     #[non_exhaustive]
     Held {
-        /// The holder's value. This crate's values start with the owner label; other clients may
-        /// write any bytes. The value of a shared lock is `redlock:shared`, with a line for each
-        /// reader.
+        /// The holder's value. Values written by this crate start with the owner label, but other
+        /// clients may write any bytes. For a shared lock, the value is `redlock:shared` followed
+        /// by two lines for each reader.
         value: Vec<u8>,
-        /// The key's remaining time to live; `None` if it never expires.
+        /// The key's remaining time to live, or `None` if it never expires.
         remaining: Option<Duration>,
     },
     /// The node failed.
@@ -52,8 +52,8 @@ pub enum NodeState {
 }
 
 impl Inspection {
-    /// Returns the holder: the [owner](crate::Builder::owner) of the value that is on a quorum of
-    /// nodes, or the value itself if another kind of client has set it.
+    /// Returns the [owner](crate::Builder::owner) whose value is on a quorum of nodes, or the raw
+    /// value if another kind of client set it.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -126,7 +126,8 @@ impl Inspection {
 }
 
 impl NodeState {
-    /// Returns the holder's value, if a key is held. For all readers it is `redlock:shared`.
+    /// Returns the holder's value if a key is held. For a shared lock, this is `redlock:shared`
+    /// whoever the readers are.
     pub fn value(&self) -> Option<&[u8]> {
         match self {
             Self::Held { value, .. } => Some(holder(value)),
@@ -154,8 +155,9 @@ impl NodeState {
 }
 
 impl Redlock {
-    /// Returns the holder of `resource` on each node, without acquiring it. Waits for all
-    /// responses, at most the node timeout, and up to two seconds longer while connections come up.
+    /// Reports who holds `resource` on each node, without acquiring it. It waits up to the node
+    /// timeout for all the responses, and up to two seconds longer while connections are being
+    /// established.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -165,8 +167,8 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     ///
-    /// A node that fails is listed with its error. An invalid resource is an error of every node,
-    /// without I/O.
+    /// A node that fails is listed with its error. If the resource is invalid, no request is sent
+    /// and every node is listed with that error.
     pub async fn inspect(&self, resource: impl Into<Resource>) -> Inspection {
         let nodes = &self.shared.nodes;
         let keys = match resource.into().keys(&self.shared.prefix) {

@@ -17,38 +17,38 @@ use crate::round::nodes::{CONNECTING, Nodes};
 /// millisecond.
 const AT_ONCE: usize = 128;
 
-/// The locks that [`Redlock::list`] has found.
+/// The locks that [`Redlock::list`] found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Listing {
     /// The locks that are held, sorted by name.
     pub locks: Vec<ListedLock>,
-    /// The names that some node has a key for, and whose state is [unknown](LockState::Unknown).
+    /// The names that have a key on some node, but whose state is [unknown](LockState::Unknown).
     pub unknown: Vec<String>,
-    /// The nodes that could not scan, each with its cause. They are a minority.
+    /// The nodes that could not scan, each with its cause. These are always a minority.
     pub failures: Vec<NodeFailure>,
 }
 
-/// One lock of a [`Listing`].
+/// One lock in a [`Listing`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ListedLock {
-    /// The name, without the key prefix. A lock of several names is listed under each.
+    /// The name, without the key prefix. A lock on several names is listed once under each.
     pub name: String,
-    /// The [owner](crate::LockRequest::owner). For the readers of a shared lock it is
-    /// `redlock:shared`.
+    /// The [owner](crate::LockRequest::owner), or `redlock:shared` if readers hold the lock.
     pub owner: String,
-    /// How long a quorum of nodes keeps the lock, unless it is renewed or released.
+    /// How long a quorum of nodes will keep the lock, unless it is renewed or released.
     pub remaining: Duration,
 }
 
 impl Redlock {
-    /// Returns the locks of all clients whose names begin with `prefix`, and that are held now.
+    /// Lists the locks whose names start with `prefix` and that are currently held, by any client.
     ///
-    /// It finds names by their token counters, with `SCAN` in small steps over a connection of its
-    /// own. So it blocks no server, and takes longer the more keys a server has. The list is no
-    /// snapshot: a lock that is taken or released meanwhile may be listed or not. It misses locks
-    /// of clients in other languages, which have no counter.
+    /// This method finds names through their token counters, so it misses locks taken by clients in
+    /// other languages, which have no counter. It runs `SCAN` in small steps over a separate
+    /// connection, so it never blocks a server, but takes longer the more keys the server has. The
+    /// list is not a snapshot: a lock that is taken or released during the scan may or may not
+    /// appear.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -64,12 +64,13 @@ impl Redlock {
     ///
     /// # Errors
     ///
-    /// [`ListError::Unavailable`] if no quorum of nodes can scan: they are down, the user lacks
-    /// `+scan`, or they are whole clusters or proxies. [`ListError::InvalidPrefix`] without I/O.
+    /// Returns [`ListError::Unavailable`] if fewer than a quorum of nodes can scan. A node cannot
+    /// scan if it is down, if the user lacks `+scan`, or if it is a whole cluster or a proxy.
+    /// Returns [`ListError::InvalidPrefix`], without sending a request, if the prefix is too long.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: it only reads, and dropping the future ends the scans.
+    /// This method is cancel safe. It only reads, and dropping the future ends the scans.
     pub async fn list(&self, prefix: &str) -> Result<Listing, ListError> {
         if prefix.len() > MAX_NAME {
             let prefix = shorten(prefix);

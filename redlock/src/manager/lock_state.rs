@@ -16,18 +16,19 @@ use crate::round::nodes::Nodes;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LockState {
-    /// One client has the lock on a quorum of nodes.
+    /// One client holds the lock on a quorum of nodes.
     #[non_exhaustive]
     Held {
-        /// The [owner](crate::LockRequest::owner), or the value if another kind of client has set
-        /// it. For the readers of a shared lock it is `redlock:shared`.
+        /// The [owner](crate::LockRequest::owner), or the raw value if another kind of client set
+        /// it. If readers hold the lock, this is `redlock:shared`.
         owner: String,
-        /// How long a quorum of nodes keeps the lock, unless it is renewed or released.
+        /// How long a quorum of nodes will keep the lock, unless it is renewed or released.
         remaining: Duration,
     },
-    /// No client has the lock on a quorum of nodes.
+    /// No client holds the lock on a quorum of nodes.
     Free,
-    /// The lock may be held or free: that depends on nodes which gave no usable response.
+    /// The lock could be either held or free, because the answer depends on nodes that gave no
+    /// usable response.
     #[non_exhaustive]
     Unknown {
         /// Each of these nodes, with its cause.
@@ -69,9 +70,9 @@ impl LockState {
 }
 
 impl Inspection {
-    /// Returns what the nodes show together, by the rule of [`watch`](crate::Redlock::watch) and
-    /// [`list`](crate::Redlock::list). The state is unknown if the nodes that failed could complete
-    /// a quorum.
+    /// Combines the nodes' responses into a single state, as [`watch`](crate::Redlock::watch) and
+    /// [`list`](crate::Redlock::list) do. The state is unknown if the nodes that failed could
+    /// complete a quorum.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

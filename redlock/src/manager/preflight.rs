@@ -25,7 +25,7 @@ const NO_NOTICES: &str = "it sends no notices of releases, so waiting clients po
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Preflight {
-    /// One entry per node, in the order of the configuration.
+    /// One entry per node, in the configured order.
     pub nodes: Vec<NodePreflight>,
     /// Problems to fix.
     pub warnings: Vec<String>,
@@ -35,18 +35,19 @@ pub struct Preflight {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodePreflight {
-    /// The node's name: its URL without user and password.
+    /// The node's name, which is its URL without the user name and password.
     pub node: String,
-    /// What the server reports; `None` if the user may not run `INFO`, and for a whole cluster.
+    /// What the server reports about itself, or `None` if the user may not run `INFO` or the node
+    /// is a whole cluster.
     pub info: Result<Option<NodeInfo>, NodeFailure>,
-    /// Why the node does not vote on new locks now; `None` if it votes.
+    /// Why the node is not currently voting on new locks, or `None` if it is voting.
     pub ineligible: Option<Cause>,
-    /// Whether the user may lock only some of the names behind the
-    /// [key prefix](crate::Builder::key_prefix). No lock could be tried then.
+    /// Whether the user may lock only some of the names under the [key
+    /// prefix](crate::Builder::key_prefix), which prevented the trial lock.
     pub restricts_names: bool,
-    /// Why the node keeps the counter of each name for 24 hours, and not for a minute. `None` if
-    /// the manager has [`remember_tokens`](crate::Builder::remember_tokens). This is no warning,
-    /// because it matters only with many names.
+    /// Why the node keeps each name's counter for 24 hours instead of a minute. This is `None` if
+    /// you set [`remember_tokens`](crate::Builder::remember_tokens). It is not reported as a
+    /// warning, because it only matters if you lock many names.
     pub long_counters: Option<String>,
     #[doc(hidden)]
     #[deprecated(note = "use `ineligible`")]
@@ -55,7 +56,7 @@ pub struct NodePreflight {
 }
 
 impl Preflight {
-    /// Whether a quorum of nodes votes.
+    /// Returns whether a quorum of nodes is voting.
     pub fn has_quorum(&self) -> bool {
         self.votes().has_quorum()
     }
@@ -85,13 +86,15 @@ impl Preflight {
 }
 
 impl Redlock {
-    /// Checks every node: role, version, run_id, persistence, eviction, memory and clock. Then
-    /// tries a lock with a short-lived key, which shows missing permissions and notices, shards of
-    /// a cluster, and nodes that exceed the node timeout. Behind Sentinels, it checks the
-    /// conditions of the [promise across a failover](crate::safety). The warnings say what to fix.
+    /// Checks that every node is fit for locking, and returns warnings that tell you what to fix.
     ///
-    /// Waits for connections to come up, at most two seconds longer than the node timeout. A slow
-    /// node adds a few node timeouts.
+    /// It first looks at each node's role, version, `run_id`, persistence, eviction policy, memory
+    /// and clock. It then tries a lock on a short-lived key, which reveals missing permissions,
+    /// missing release notices, cluster shards, and nodes that exceed the node timeout. With
+    /// Sentinel, it also checks the conditions for [staying safe across a failover](crate::safety).
+    ///
+    /// It waits up to two seconds longer than the node timeout for connections to be established,
+    /// and a slow node adds a few more node timeouts.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

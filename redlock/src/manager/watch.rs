@@ -23,20 +23,21 @@ use crate::shared::Shared;
 /// The pause between two looks. With a node timeout of half a second, a change shows within one.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// The states of a lock, from [`Redlock::watch`]. The stream never ends, and asks the nodes only
-/// while it is polled.
+/// A stream of a lock's states, returned by [`Redlock::watch`]. It never ends, and only queries the
+/// nodes while you poll it.
 #[must_use = "a watch does nothing until it is polled"]
 pub struct Watch {
     states: BoxStream<'static, LockState>,
 }
 
 impl Redlock {
-    /// Follows the holder of `resource`. The stream gives the present state first, and then each
-    /// change within a second, unless the node timeout is above half a second.
+    /// Watches who holds `resource`. The stream yields the current state first, and then reports
+    /// each change within a second, provided the node timeout is at most half a second.
     ///
-    /// A state is a hint: only a guard proves that a client holds a lock. The watch looks five
-    /// times a second, so it can miss a shorter lease. A new lease of the same owner is no change.
-    /// An invalid resource is [unknown](LockState::Unknown), with the reason for every node.
+    /// Treat each state as a hint, because only a guard proves that a client holds a lock. The
+    /// watch checks five times per second, so it can miss a lease that fits between two checks, and
+    /// a new lease with the same owner does not count as a change. An invalid resource is reported
+    /// as [unknown](LockState::Unknown), with the reason given for every node.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -67,11 +68,11 @@ impl Redlock {
 }
 
 impl Watch {
-    /// Waits for the next state, as the stream does. The first call returns the present one.
+    /// Waits for the next state in the stream. The first call returns the current state.
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: no state is lost.
+    /// This method is cancel safe. Dropping the future does not lose a state.
     pub async fn changed(&mut self) -> LockState {
         match self.next().await {
             Some(state) => state,

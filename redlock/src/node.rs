@@ -43,42 +43,47 @@ pub use crate::protocol::resource::Claim;
 
 /// One independent lock server.
 ///
-/// `send` takes a callback and is not `async`, because a request must outlive the caller that lost
-/// interest in it: a dropped future takes back neither a request nor the release behind it.
+/// `send` takes a callback instead of being `async`, because a request must outlive a caller that
+/// has lost interest in it. Dropping a future must not withdraw a request, or the release queued
+/// behind it.
 ///
-/// The contract, checked by [`suite::conformance`]:
+/// An implementation must follow these rules, which you can check with [`suite::conformance`]:
 ///
-/// - `send` returns at once and never blocks. The response comes through the responder, once.
-/// - Requests with a common key take effect in the order in which they were sent, or not at all.
-///   Only a release that has failed may be retried later.
+/// - `send` returns immediately and never blocks. The response is delivered once, through the
+///   responder.
+/// - Requests that share a key take effect in the order they were sent, or not at all. Only a
+///   failed release may be retried later.
 /// - A request that has left the process is never cancelled.
-/// - A request to a node that is known to be down fails, without waiting for the node.
-/// - The backlog is bounded: past it everything but a release is rejected with [`Cause::Backlog`].
+/// - If the node is known to be down, a request fails without waiting for it.
+/// - The backlog is bounded. Once it is full, every request except a release is rejected with
+///   [`Cause::Backlog`].
 pub trait Node: fmt::Debug + Send + Sync + 'static {
-    /// Returns the name that errors, inspections and logs use. It is unique within a manager.
+    /// Returns the name used in errors, inspections and logs. It must be unique within a manager.
     fn name(&self) -> &str;
 
     /// Tells the node about its peers, before its first request.
     ///
-    /// From then on the node rejects new locks by itself: during [`Peers::quarantine`] after a
-    /// restart ([`Cause::Quarantined`]), while it is a replica ([`Cause::Replica`]), and if it is
-    /// the same server as another node ([`Cause::SameServer`]). A node that wraps another one must
-    /// forward this call.
+    /// From then on, the node itself must reject new locks for the length of [`Peers::quarantine`]
+    /// after a restart ([`Cause::Quarantined`]), while it is a replica ([`Cause::Replica`]), and if
+    /// it is the same server as another node ([`Cause::SameServer`]). A node that wraps another one
+    /// must forward this call.
     fn join(&self, peers: &Peers);
 
     /// Queues `request`. Its response goes to `responder`.
     fn send(&self, request: Request, responder: Responder);
 
-    /// Notifies `subscriber` of each release of one of `keys`, until the returned value is dropped.
-    /// Notices are optional: without them waiters poll.
+    /// Notifies `subscriber` whenever one of `keys` is released, until the returned value is
+    /// dropped. Implementing this is optional, because waiters poll if they get no notices.
     #[must_use = "the subscription ends when this value is dropped"]
     fn subscribe(&self, _keys: &Arc<[String]>, _subscriber: Subscriber) -> Box<dyn Send + Sync> {
         Box::new(())
     }
 
-    /// Returns the lock keys that begin with `prefix`, exist and have a token counter, in any
-    /// order. Fails if one step of the search takes longer than `patience`. This is optional:
-    /// without it, [`Redlock::list`](crate::Redlock::list) reports that the node cannot scan.
+    /// Returns the existing lock keys that start with `prefix` and have a token counter, in any
+    /// order. The search fails if any one step takes longer than `patience`.
+    ///
+    /// Implementing this is optional. Without it, [`Redlock::list`](crate::Redlock::list) reports
+    /// that the node cannot scan.
     fn held_keys(
         &self,
         _prefix: &str,
@@ -88,13 +93,13 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
         Box::pin(std::future::ready(Err(error.into_lasting())))
     }
 
-    /// Returns what the handle knows about its node, without a request.
+    /// Returns what the handle knows about its node, without sending a request.
     fn status(&self) -> NodeStatus {
         NodeStatus::default()
     }
 
-    /// Whether the node uses tokio's clock, which tests can pause. Its leases are measured with the
-    /// same clock.
+    /// Returns whether the node uses tokio's clock, which tests can pause. If so, its leases are
+    /// measured with the same clock.
     fn is_simulated(&self) -> bool {
         false
     }
@@ -104,22 +109,23 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeStatus {
-    /// Why the node does not vote on new locks now; `None` if it votes.
+    /// Why the node is not currently voting on new locks, or `None` if it is voting.
     pub ineligible: Option<Cause>,
-    /// Text for people on why the node does not vote, and what to change. May be empty.
+    /// A human-readable explanation of why the node is not voting and what to change. It may be
+    /// empty.
     pub detail: String,
     /// The state of the connection.
     pub connection: ConnectionState,
-    /// The last time that the handle connected, found its script missing, or loaded it. A round
-    /// that began earlier waits longer for this node.
+    /// When the handle last connected, found its script missing, or loaded the script. A round that
+    /// started before this time waits longer for this node.
     pub handshake_at: Option<tokio::time::Instant>,
     /// How many releases the node has not responded to yet.
     pub undelivered: usize,
-    /// How many of those the node has rejected. The handle sends them again until their keys
-    /// expire.
+    /// How many of those releases the node has rejected. The handle keeps resending them until
+    /// their keys expire.
     pub postponed: usize,
-    /// Whether the node publishes releases. Without a quorum of such nodes, waiting processes take
-    /// turns by pausing.
+    /// Whether the node publishes release notices. Unless a quorum of nodes does, waiting processes
+    /// take turns by pausing.
     pub publishes: bool,
     /// Whether restarts of the node go unnoticed, so that the restart guard would protect nothing.
     pub hides_restarts: bool,
@@ -156,8 +162,8 @@ pub enum ConnectionState {
     /// The node is connected, or needs no connection.
     #[default]
     Up,
-    /// The handle is connecting: a response may take longer.
+    /// The handle is connecting, so a response may take longer.
     Connecting,
-    /// The last attempt to connect failed. Requests fail at once.
+    /// The last attempt to connect failed, so requests fail immediately.
     Down,
 }

@@ -21,12 +21,12 @@ pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked fo
 pub(crate) const CLUSTER_REPLACED: &str = "the known servers of the cluster were gone, and the URL \
     leads to another cluster, so locks go there now; it does not know the locks of the former one";
 
-/// What a server reports about itself. A field is `None` if the server does not tell:
-/// Redis-compatible services leave some out.
+/// What a server reports about itself. A field is `None` if the server does not report it, which
+/// happens with some Redis-compatible services.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeInfo {
-    /// An id that changes at every start of the server.
+    /// An id that changes every time the server starts.
     pub run_id: Option<String>,
     /// The server's version.
     pub version: Option<String>,
@@ -34,23 +34,23 @@ pub struct NodeInfo {
     pub role: Role,
     /// Whether the server is part of a Redis Cluster.
     pub cluster: bool,
-    /// Whole seconds since the server's start, by its wall clock; negative if that clock was set
-    /// back.
+    /// Whole seconds since the server started, by its wall clock. This can be negative if that
+    /// clock was set back.
     pub uptime_seconds: Option<i64>,
     /// Whether the append-only file (AOF) is on. Without it a server may forget locks when it
     /// stops.
     pub append_only: bool,
-    /// The `maxmemory-policy`. Any other than `noeviction` can drop locks.
+    /// The `maxmemory-policy`. Any policy other than `noeviction` can drop locks.
     pub eviction: Option<String>,
     /// How many bytes of memory the server uses.
     pub used_memory: Option<u64>,
     /// The `maxmemory` in bytes, if one is set. A full server grants no new locks.
     pub max_memory: Option<u64>,
-    /// How many milliseconds the server's wall clock is ahead of the client's; negative if it is
-    /// behind.
+    /// How many milliseconds the server's wall clock is ahead of the client's, or a negative number
+    /// if it is behind.
     pub clock_ahead_ms: Option<i64>,
-    /// The longest `max_ttl` that clients have told the server; zero if none has. `None` if the
-    /// user may not use the key `redlock:max_ttl`.
+    /// The longest `max_ttl` that any client has reported to the server, or zero if none has. This
+    /// is `None` if the user may not access the key `redlock:max_ttl`.
     pub max_ttl: Option<Duration>,
     /// The server's time of day, in microseconds since 1970.
     pub(crate) unix_micros: Option<u64>,
@@ -60,10 +60,10 @@ pub struct NodeInfo {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Role {
-    /// Takes writes.
+    /// The server accepts writes.
     #[default]
     Master,
-    /// Copies another server.
+    /// The server replicates another server.
     Replica,
 }
 

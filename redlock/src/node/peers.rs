@@ -14,8 +14,8 @@ use crate::node::NodeInfo;
 use crate::protocol::limits::Limits;
 use crate::protocol::restart::RestartGuard;
 
-/// The nodes of one manager: which server each of them is, and how long a restarted one does not
-/// vote.
+/// What the nodes of one manager know about each other: which server each one is connected to, and
+/// how long a restarted node is kept from voting.
 #[derive(Clone, Debug)]
 pub struct Peers {
     pub(super) limits: Limits,
@@ -66,8 +66,9 @@ impl Peers {
         }
     }
 
-    /// The longest lease of this client, which each node is told in
-    /// [`Request::Info`](super::Request::Info). Zero for an [observer](crate::Builder::observer).
+    /// Returns this client's longest lease, which is reported to each node in
+    /// [`Request::Info`](super::Request::Info). It is zero for an
+    /// [observer](crate::Builder::observer).
     pub fn max_ttl(&self) -> Duration {
         if self.is_observer {
             Duration::ZERO
@@ -76,8 +77,8 @@ impl Peers {
         }
     }
 
-    /// How long a node does not vote after its start, by the longest lease of which any node has
-    /// told. `None` if the restart guard is off.
+    /// Returns how long a node is kept from voting after it starts, based on the longest lease that
+    /// any node has reported. Returns `None` if the restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
         let told = self.longer_max_ttl().unwrap_or_default();
         self.limits.quarantine(self.guard, told)
@@ -102,7 +103,7 @@ impl Peers {
         (counts && told > self.limits.max_ttl).then_some(told)
     }
 
-    /// Notes what the node called `name` reports.
+    /// Records what the node called `name` reports about itself.
     pub fn meet(&self, name: &str, info: &NodeInfo) {
         let mut servers = self.servers.lock();
         let rank = match servers.get(name) {

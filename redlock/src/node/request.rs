@@ -8,22 +8,23 @@ use crate::node::NodeInfo;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Claim;
 
-/// A request to a node. Claims can be [shared](Claim::is_shared): then any number of them hold a
-/// key together.
+/// A request to a node. If claims are [shared](Claim::is_shared), any number of them can hold a key
+/// together.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
-    /// Set every key of the claim to its value for `ttl`, or none if one of them exists. Raise
-    /// their counters to one number, at least `proposal` and at least `span` above each counter.
-    /// This number is the top of a range of tokens that no other client gets.
+    /// Set all of the claim's keys to its value for `ttl`, unless one of them already exists. Also
+    /// raise their counters to a common number that is at least `proposal`, and at least `span`
+    /// above each counter. That number is the top of a range of tokens that no other client will
+    /// get.
     Acquire {
         /// Keys and value.
         claim: Arc<Claim>,
         /// Lease time, rounded up to whole milliseconds.
         ttl: Duration,
-        /// The smallest acceptable top.
+        /// The smallest acceptable top of the range.
         proposal: FencingToken,
-        /// How many tokens are wanted, at least one.
+        /// How many tokens to reserve, at least one.
         span: u32,
     },
     /// If every key holds the claim's value, raise their counters to at least `token`.
@@ -43,8 +44,8 @@ pub enum Request {
         /// The lease's token, to restore a counter that is gone.
         token: FencingToken,
     },
-    /// If every key is free or holds the claim's value, set the free ones for `ttl`, and raise the
-    /// counters to at least `token`. All or none.
+    /// If every key is either free or holds the claim's value, set the free ones for `ttl` and
+    /// raise the counters to at least `token`. Otherwise, change nothing.
     Heal {
         /// Keys and value.
         claim: Arc<Claim>,
@@ -57,12 +58,12 @@ pub enum Request {
     Release {
         /// Keys and value.
         claim: Arc<Claim>,
-        /// Whether to notify subscribers. Not needed if the lock was never won.
+        /// Whether to notify subscribers, which is unnecessary if the lock was never won.
         notify: bool,
-        /// Zero to delete the keys. Otherwise they expire after this time, or with their ttl if
-        /// that is sooner.
+        /// If this is zero, the keys are deleted. Otherwise they expire after this time, or at the
+        /// end of their ttl if that comes first.
         keep: Duration,
-        /// How long the keys can live. A release that was not delivered is retried for this time.
+        /// How long the keys can live. An undelivered release is retried for this long.
         ttl: Duration,
     },
     /// Return the holder of each key.
@@ -70,10 +71,10 @@ pub enum Request {
         /// The lock keys, prefix included.
         keys: Arc<[String]>,
     },
-    /// Return what the server is.
+    /// Return information about the server.
     Info {
-        /// The client's own `max_ttl`. The node records the longest one, for clients that see it
-        /// restarted.
+        /// The client's own `max_ttl`. The node records the longest one it receives, so that other
+        /// clients know how long to wait after a restart.
         max_ttl: Option<Duration>,
     },
 }
@@ -82,31 +83,33 @@ pub enum Request {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reply {
-    /// To acquire: every key is now held by the claim.
+    /// The reply to `Acquire` when the claim now holds every key.
     Granted {
-        /// The new value of the counters: the top of the range.
+        /// The new value of the counters, which is the top of the token range.
         token: FencingToken,
     },
-    /// To acquire: another client holds a key.
+    /// The reply to `Acquire` when another client holds one of the keys.
     Held {
         /// The holder's value.
         value: Vec<u8>,
-        /// The key's remaining time to live; `None` if it never expires.
+        /// The key's remaining time to live, or `None` if it never expires.
         remaining: Option<Duration>,
     },
-    /// To raise, extend and heal: done.
+    /// The reply to a successful `Raise`, `Extend` or `Heal`.
     Done,
-    /// To raise, extend, heal and release: not every key held the claim's value.
+    /// The reply to `Raise`, `Extend`, `Heal` or `Release` when some key did not hold the claim's
+    /// value.
     NotHeld,
-    /// To release: every key held the claim's value, and is gone or about to expire.
+    /// The reply to `Release` when every key held the claim's value, and is now deleted or about to
+    /// expire.
     Released {
-        /// How many other processes subscribe to releases of a key on this node. Of several keys,
-        /// the largest number.
+        /// How many other processes are subscribed to releases of the key on this node. With
+        /// several keys, this is the largest such number.
         listeners: usize,
     },
-    /// To inspect: one state per key, in the order of the request.
+    /// The reply to `Inspect`, with one state per key in the order requested.
     Keys(Vec<KeyState>),
-    /// To info; `None` if the user may not run `INFO`.
+    /// The reply to `Info`, which is `None` if the user may not run `INFO`.
     Info(Option<Box<NodeInfo>>),
 }
 
@@ -117,10 +120,10 @@ pub enum KeyState {
     Free,
     /// A client holds it.
     Held {
-        /// The holder's value. This crate's values start with the owner label; other clients may
-        /// write any bytes.
+        /// The holder's value. Values written by this crate start with the owner label, but other
+        /// clients may write any bytes.
         value: Vec<u8>,
-        /// The key's remaining time to live; `None` if it never expires.
+        /// The key's remaining time to live, or `None` if it never expires.
         remaining: Option<Duration>,
     },
 }

@@ -9,8 +9,8 @@ use crate::node::Reply;
 /// One node's response to one request.
 pub(crate) type Response = Result<Reply, NodeError>;
 
-/// Delivers the response to one request. If dropped unused, it reports a failure, so no round waits
-/// for a lost request.
+/// Delivers the response to one request. If you drop it without responding, it reports a failure,
+/// so that no round is left waiting for a lost request.
 pub struct Responder {
     recipient: Option<Arc<dyn Recipient>>,
     /// The number by which the recipient knows the node.
@@ -80,6 +80,6 @@ impl fmt::Debug for Responder {
     }
 }
 
-/// Receives the release notices of one node: the value of each lock that was released. `None` says
-/// that the subscription has started, so an earlier release may have been missed.
+/// A callback for one node's release notices, which receives the value of each released lock.
+/// `None` means that the subscription has just started, so an earlier release may have been missed.
 pub type Subscriber = Arc<dyn Fn(Option<&[u8]>) + Send + Sync>;

@@ -28,7 +28,7 @@ use crate::node::eligibility::Eligibility;
 use crate::node::{Node, NodeStatus, Peers, Request, Responder, Response, Subscriber};
 use crate::protocol::fencing::FencingToken;
 
-/// A lock node in this process. Clones are handles of the same node.
+/// A simulated lock node that runs in your process. Clones are handles to the same node.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -39,15 +39,16 @@ use crate::protocol::fencing::FencingToken;
 /// # Ok(()) }
 /// ```
 ///
-/// The node responds to each request at once, unless the handle was made by [`over`](Self::over) a
-/// [`SimNetwork`].
+/// The node responds to each request immediately, unless you use [`over`](Self::over) to put it
+/// behind a [`SimNetwork`].
 pub struct SimNode {
     name: Arc<str>,
     server: Arc<Mutex<Server>>,
     route: Arc<Route>,
 }
 
-/// The network of one handle. It can be changed while a manager owns the handle.
+/// The network between one handle and its node. You can change it even while a manager owns the
+/// handle.
 #[derive(Clone)]
 pub struct SimLink {
     route: Arc<Route>,
@@ -69,7 +70,7 @@ struct Direct {
 }
 
 impl SimNode {
-    /// Returns an empty node that was never restarted.
+    /// Creates an empty node that has never been restarted.
     #[must_use]
     pub fn new(name: impl Into<Arc<str>>) -> Self {
         let name = name.into();
@@ -81,8 +82,8 @@ impl SimNode {
         }
     }
 
-    /// Returns another handle of this node, whose requests and responses travel over `network`. Its
-    /// random choices follow from `seed`.
+    /// Returns another handle to this node, whose requests and responses travel over `network`. The
+    /// network's random choices are derived from `seed`.
     #[must_use]
     pub fn over(&self, network: SimNetwork, seed: u64) -> Self {
         let transport = SimTransport::new(&self.server, network, seed);
@@ -95,7 +96,7 @@ impl SimNode {
         }
     }
 
-    /// The network of this handle.
+    /// Returns the link that controls this handle's network.
     #[must_use]
     pub fn link(&self) -> SimLink {
         SimLink {
@@ -103,31 +104,32 @@ impl SimNode {
         }
     }
 
-    /// How many keys are held now.
+    /// Returns the number of keys currently held.
     #[must_use]
     pub fn len(&self) -> usize {
         self.server.lock().held()
     }
 
-    /// Whether no key is held now.
+    /// Returns `true` if no keys are currently held.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Counts of what happened to the node and its connections so far.
+    /// Returns counts of what has happened to the node and its connections so far.
     #[must_use]
     pub fn counts(&self) -> SimCounts {
         self.server.lock().counts
     }
 
-    /// Lets the node's clock, by which keys end, run faster (above one) or slower than tokio's.
+    /// Sets the speed of the clock that expires the node's keys, relative to tokio's clock. A rate
+    /// above one makes it run fast, and a rate below one makes it run slow.
     pub fn set_clock_rate(&self, rate: f64) {
         self.server.lock().set_clock_rate(rate);
     }
 
-    /// Sets how many seconds the node's wall clock is ahead of its clients'. The node tells its
-    /// uptime by this clock. Keys end by the other one.
+    /// Sets how many seconds the node's wall clock is ahead of its clients' clocks. The node
+    /// reports its uptime by this clock, but uses a separate one to expire keys.
     pub fn set_wall_clock(&self, seconds_ahead: i64) {
         self.server.lock().ahead = seconds_ahead;
     }
@@ -151,7 +153,7 @@ impl SimNode {
         self.server.lock().counters = Counters::above(floor);
     }
 
-    /// Stops the node: requests fail until it is started again, and connections end.
+    /// Stops the node. Its connections close, and requests fail until you start it again.
     pub fn stop(&self) {
         let mut server = self.server.lock();
         server.counts.crashes += u64::from(server.up);
@@ -164,12 +166,12 @@ impl SimNode {
             .for_each(|connection| connection.node_stopped());
     }
 
-    /// Starts the node again, with its old data or empty.
+    /// Starts the node again, either with its old data or empty.
     pub fn start(&self, keep_data: bool) {
         self.server.lock().start(keep_data);
     }
 
-    /// Whether the node runs.
+    /// Returns whether the node is running.
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.server.lock().up
@@ -177,22 +179,23 @@ impl SimNode {
 }
 
 impl SimLink {
-    /// Replaces the network. Messages in transit keep their delay. Has no effect on a handle that
-    /// was not made by [`SimNode::over`].
+    /// Replaces the network settings. Messages already in transit keep their delay. This has no
+    /// effect unless the handle came from [`SimNode::over`].
     pub fn set(&self, network: SimNetwork) {
         if let Route::Network(_, transport) = &*self.route {
             transport.set_network(network);
         }
     }
 
-    /// Breaks the connection. The client notices it at once, and connects again.
+    /// Breaks the connection. The client notices immediately and reconnects.
     pub fn reset(&self) {
         if let Route::Network(_, transport) = &*self.route {
             transport.reset();
         }
     }
 
-    /// Whether the connection is up or was never used, and no request waits for a response.
+    /// Returns `true` if no request is waiting for a response, and the connection is either up or
+    /// has never been used.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         match &*self.route {
@@ -264,7 +267,7 @@ impl fmt::Debug for SimLink {
 }
 
 impl Clone for SimNode {
-    /// A handle whose node responds to each request at once.
+    /// Returns a handle to the same node that gets its responses immediately.
     fn clone(&self) -> Self {
         Self {
             name: Arc::clone(&self.name),
@@ -337,7 +340,7 @@ impl Node for SimNode {
         })
     }
 
-    /// Responds at once, also over a simulated network.
+    /// Responds immediately, even over a simulated network.
     fn held_keys(
         &self,
         prefix: &str,

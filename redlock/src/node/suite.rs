@@ -1,7 +1,7 @@
 //! The conformance suite: the rules that every [`Node`] must follow.
 //!
-//! Run it against a node of your own in a test; it panics at the first broken rule. Its keys are
-//! fresh in every run, so it can share a server with others.
+//! Run it in a test against your own node implementation, and it panics at the first broken rule.
+//! Each run uses fresh keys, so it can share a server with other tests.
 
 mod sharing;
 
@@ -21,11 +21,13 @@ const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
 /// other clients use.
 const AHEAD: FencingToken = FencingToken::new(1 << 52).unwrap();
 
-/// Checks every rule of the [`Node`] contract that can be seen from one process.
+/// Checks every rule of the [`Node`] contract that can be observed from a single process.
 ///
 /// # Panics
 ///
-/// When a rule is broken, with the rule.
+/// Panics if a rule is broken, with a message that names the rule.
+///
+/// # Examples
 ///
 /// ```
 /// # #[tokio::main] async fn main() {
@@ -55,12 +57,12 @@ pub async fn conformance(node: impl Node) {
     bench.lets_waiting_writers_go_first().await;
 }
 
-/// Sends one request at once. The returned future waits for its response. For tests that look at a
-/// single node.
+/// Sends a request immediately, and returns a future that waits for the response. This is meant for
+/// tests that examine a single node.
 ///
 /// # Errors
 ///
-/// The error that the node responds with.
+/// Returns any error that the node responds with.
 pub fn ask<N: Node + ?Sized>(
     node: &N,
     request: Request,

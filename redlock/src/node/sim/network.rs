@@ -35,38 +35,39 @@ impl Default for SimNetwork {
 }
 
 impl SimNetwork {
-    /// A perfect network without latency.
+    /// Creates a perfect network without latency.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Sets the latency of every request and every response. Default: zero.
+    /// Sets the latency of every request and every response. The default is zero.
     pub fn latency(mut self, latency: RangeInclusive<Duration>) -> Self {
         self.latency = latency;
         self
     }
 
-    /// Sets the probability that a request is lost, and that a response is lost. Default: zero.
+    /// Sets the probability of loss for both requests and responses. The default is zero.
     pub fn loss(mut self, probability: f64) -> Self {
         (self.request_loss, self.reply_loss) = (probability, probability);
         self
     }
 
-    /// Sets the probability that a request is lost. One is a partition in that direction. Default:
-    /// zero.
+    /// Sets the probability that a request is lost. Use 1.0 to simulate a partition in that
+    /// direction. The default is zero.
     pub fn request_loss(mut self, probability: f64) -> Self {
         self.request_loss = probability;
         self
     }
 
-    /// Sets the probability that a response is lost. One is a partition in that direction. Default:
-    /// zero.
+    /// Sets the probability that a response is lost. Use 1.0 to simulate a partition in that
+    /// direction. The default is zero.
     pub fn reply_loss(mut self, probability: f64) -> Self {
         self.reply_loss = probability;
         self
     }
 
-    /// Sets the longest time until a client notices that a connection is dead. Default: 5 s.
+    /// Sets the longest it can take a client to notice that a connection is dead. The default is
+    /// 5 s.
     pub fn notice(mut self, notice: Duration) -> Self {
         self.notice = notice;
         self

@@ -15,17 +15,17 @@ use crate::protocol::fencing::{FencingToken, counter_key, raised};
 use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::Claim;
 
-/// Counts of what happened to a node and its connections so far.
+/// Counts of what has happened to a node and its connections so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SimCounts {
-    /// Acquires granted.
+    /// Acquire requests that were granted.
     pub grants: u64,
-    /// Of those, how many when their release was already under way.
+    /// Grants that were made when their release was already on its way.
     pub late_grants: u64,
     /// Tokens written back.
     pub write_backs: u64,
-    /// Leases that were given back.
+    /// Leases that were restored to the node after it had lost their keys.
     pub heals: u64,
     /// Keys that expired by the node's clock.
     pub expiries: u64,

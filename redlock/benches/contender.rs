@@ -1,7 +1,6 @@
 //! The contenders behind one interface.
 
 mod bare;
-pub(crate) mod etcd;
 
 use std::time::{Duration, Instant};
 
@@ -9,10 +8,8 @@ use anyhow::bail;
 use redlock::{Guard, NodeState, Redlock, RestartGuard};
 use rslock::{LockGuard, LockManager};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use self::bare::{Bare, Claim, Commands};
-use self::etcd::Etcd;
 
 /// The ttl of the locks, except in `many-leases`. It is longer than any turn, so that a key
 /// that is left behind does not expire before it is counted.
@@ -38,8 +35,6 @@ pub(crate) enum Kind {
     /// The published crate with its defaults: random pauses of up to 200 ms between attempts, and a
     /// response timeout of 500 ms.
     Rslock,
-    /// The locks of etcd, on a cluster of three nodes.
-    Etcd,
 }
 
 /// A connected contender.
@@ -49,7 +44,6 @@ pub(crate) enum Contender {
     Readers(Redlock),
     Bare(Bare),
     Rslock(LockManager),
-    Etcd(Etcd),
 }
 
 /// A lock that is held.
@@ -57,7 +51,6 @@ pub(crate) enum Held {
     Redlock(Guard),
     Bare(Claim),
     Rslock(LockGuard),
-    Etcd(Value),
 }
 
 impl Kind {
@@ -70,7 +63,6 @@ impl Kind {
             Self::Bare => "bare lock",
             Self::PlainScript => "plain script",
             Self::Rslock => "rslock",
-            Self::Etcd => "etcd",
         }
     }
 
@@ -82,8 +74,6 @@ impl Kind {
             Self::Bare => Contender::Bare(Bare::connect(urls, Commands::Bare, far).await?),
             Self::PlainScript => Contender::Bare(Bare::connect(urls, Commands::Plain, far).await?),
             Self::Rslock => Contender::Rslock(LockManager::new(urls.to_vec())),
-            // It has nodes of its own.
-            Self::Etcd => Contender::Etcd(Etcd::start().await?),
         };
         contender.warm_up().await?;
         Ok(contender)
@@ -119,7 +109,6 @@ impl Contender {
             Self::Readers(redlock) => Held::Redlock(redlock.lock_shared(key).await?),
             Self::Bare(bare) => Held::Bare(bare.acquire(key, TTL).await?),
             Self::Rslock(manager) => Held::Rslock(manager.acquire(key, TTL).await?),
-            Self::Etcd(etcd) => Held::Etcd(etcd.acquire(key).await?),
         })
     }
 
@@ -147,8 +136,6 @@ impl Contender {
                     .ok()
                     .map(|lock| Held::Rslock(LockGuard { lock }))
             }
-            // It always waits.
-            Self::Etcd(etcd) => etcd.acquire(key).await.ok().map(Held::Etcd),
         }
     }
 
@@ -179,7 +166,6 @@ impl Contender {
             (Self::Redlock(_) | Self::Readers(_), Held::Redlock(guard)) => guard.release().await?,
             (Self::Bare(bare), Held::Bare(claim)) => bare.release(claim).await?,
             (Self::Rslock(_), Held::Rslock(guard)) => guard.release().await,
-            (Self::Etcd(etcd), Held::Etcd(key)) => etcd.release(&key).await?,
             _ => bail!("the lock is another contender's"),
         }
         Ok(())
@@ -192,7 +178,7 @@ impl Contender {
                 redlock.close(Duration::from_secs(20)).await;
             }
             Self::Bare(bare) => bare.settle().await,
-            Self::Rslock(_) | Self::Etcd(_) => {}
+            Self::Rslock(_) => {}
         }
     }
 }

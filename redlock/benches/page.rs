@@ -10,13 +10,7 @@ use crate::workload::measures::{
 
 const REDLOCK: Column = column(Kind::Redlock);
 const RSLOCK: Column = column(Kind::Rslock);
-const COLUMNS: &[Column] = &[
-    REDLOCK,
-    column(Kind::Release),
-    RSLOCK,
-    column(Kind::Bare),
-    column(Kind::Etcd),
-];
+const COLUMNS: &[Column] = &[REDLOCK, column(Kind::Release), RSLOCK, column(Kind::Bare)];
 
 #[rustfmt::skip]
 const TABLES: [(&str, &[Row]); 8] = [

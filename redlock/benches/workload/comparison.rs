@@ -49,10 +49,7 @@ pub(super) async fn compare(
             let figures = free.run(worker).await?;
             let served = bench.servers.served_by(nodes).await?.processor - before;
             let mut turn = figures.turn();
-            // etcd has its own nodes.
-            if kind != Kind::Etcd {
-                turn.push((NODE, served / f64::from(figures.locks)));
-            }
+            turn.push((NODE, served / f64::from(figures.locks)));
             if matches!(load, Load::Many(Habit::NewNames)) {
                 let left = (bench.servers.memory().await? - memory_before).max(0.0);
                 turn.push((LEFT, (left / f64::from(figures.locks)).round()));

@@ -90,8 +90,6 @@ pub(crate) async fn work(orders: String) -> anyhow::Result<()> {
             serde_json::to_string(&hold(&urls, &holding).await?)?
         }
     };
-    // Prints after the drop of the contender, which stops the servers of etcd. The parent then
-    // kills this process.
     println!("{RESULT}{result}");
     Ok(())
 }

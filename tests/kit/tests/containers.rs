@@ -1,8 +1,6 @@
 //! Tests that need a container engine.
 
 mod nothing_left;
-mod redis_server;
-mod sql_server;
 
 use std::process::Command;
 

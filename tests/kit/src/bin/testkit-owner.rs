@@ -1,5 +1,5 @@
-//! A process that starts servers and then ends in various ways. `tests/nothing_left.rs` starts it,
-//! and checks that nothing remains.
+//! A process that starts servers and then ends in various ways. The tests named `nothing_left`
+//! start it, and check that nothing remains.
 
 use testkit::{RedisServer, SqlServer, StartError};
 

@@ -2,9 +2,8 @@
 //!
 //! The tests of this workspace use no mocks, but real servers on free local ports. This library
 //! starts them: [`RedisServer`], [`SqlServer`], [`StockServer`], any other [`Child`], and a
-//! [`Proxy`] between client and server. It also has small clients ([`cli`],
-//! [`RedisServer::command`], [`SqlServer::query`]), so that a test does not depend on the client
-//! under test.
+//! [`Proxy`] between client and server. With [`cli`], [`RedisServer::command`] and
+//! [`SqlServer::query`], a test looks at a server directly, and not through the code under test.
 //!
 //! Servers are child processes with a temporary folder if a program is installed (`redis-server` or
 //! `valkey-server`, `mariadbd` or `mysqld`). Otherwise they run in containers, which

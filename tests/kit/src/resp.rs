@@ -1,11 +1,12 @@
-//! A small Redis client for assertions, because a test must not rely on the client under test.
+//! Single Redis commands for assertions, each over a connection of its own.
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use redis::{
+    AsyncConnectionConfig, Client, Cmd, IntoConnectionInfo, RedisConnectionInfo, RedisResult, Value,
+};
 use tokio::time::timeout;
 
 /// Time limit for an answer, so that a paused server fails an assertion instead of blocking it.
@@ -67,77 +68,43 @@ pub async fn cli(addr: SocketAddr, command: &[&str]) -> Reply {
 
 /// Sends commands over one new connection. Returns the last answer, or the first error.
 pub(crate) async fn ask(addr: SocketAddr, commands: &[&[&str]]) -> io::Result<Reply> {
-    timeout(ANSWER_WITHIN, async {
-        let mut stream = BufReader::new(TcpStream::connect(addr).await?);
-        let mut last = Reply::Nil;
-        for command in commands {
-            stream.write_all(&encode(command)).await?;
-            last = read_reply(&mut stream).await?;
-            if matches!(last, Reply::Error(_)) {
-                break;
-            }
+    let answer = timeout(ANSWER_WITHIN, send(addr, commands)).await?;
+    answer.map_err(io::Error::other)
+}
+
+async fn send(addr: SocketAddr, commands: &[&[&str]]) -> RedisResult<Reply> {
+    // Tests count a server's commands, so the connection sends none of its own.
+    let silent = RedisConnectionInfo::default().set_skip_set_lib_name();
+    let server = format!("redis://{addr}").into_connection_info()?;
+    let no_timeouts = AsyncConnectionConfig::new()
+        .set_connection_timeout(None)
+        .set_response_timeout(None);
+    let mut connection = Client::open(server.set_redis_settings(silent))?
+        .get_multiplexed_async_connection_with_config(&no_timeouts)
+        .await?;
+    let mut last = Reply::Nil;
+    for words in commands {
+        let answer = connection.send_packed_command(Cmd::new().arg(words)).await;
+        last = reply(answer?);
+        if matches!(last, Reply::Error(_)) {
+            break;
         }
-        Ok(last)
-    })
-    .await
-    .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-}
-
-fn encode(command: &[&str]) -> Vec<u8> {
-    let mut bytes = format!("*{}\r\n", command.len()).into_bytes();
-    for word in command {
-        bytes.extend(format!("${}\r\n{word}\r\n", word.len()).into_bytes());
     }
-    bytes
+    Ok(last)
 }
 
-async fn read_reply(stream: &mut BufReader<TcpStream>) -> io::Result<Reply> {
-    let line = read_line(stream).await?;
-    let (kind, rest) = line.split_at_checked(1).ok_or_else(|| invalid(&line))?;
-    let number = || rest.parse::<i64>().map_err(|_| invalid(&line));
-    match kind {
-        "+" => Ok(Reply::Text(rest.as_bytes().to_vec())),
-        "-" => Ok(Reply::Error(rest.to_owned())),
-        ":" => Ok(Reply::Int(number()?)),
-        "$" => match usize::try_from(number()?) {
-            Ok(length) => read_text(stream, length).await,
-            Err(_) => Ok(Reply::Nil),
-        },
-        "*" => match usize::try_from(number()?) {
-            Ok(length) => read_list(stream, length).await,
-            Err(_) => Ok(Reply::Nil),
-        },
-        _ => Err(invalid(&line)),
+fn reply(value: Value) -> Reply {
+    match value {
+        Value::Nil => Reply::Nil,
+        Value::Int(number) => Reply::Int(number),
+        Value::Okay => Reply::from("OK"),
+        Value::SimpleString(status) => Reply::Text(status.into_bytes()),
+        Value::BulkString(bytes) => Reply::Text(bytes),
+        Value::Array(items) => Reply::List(items.into_iter().map(reply).collect()),
+        Value::ServerError(error) => {
+            let details = error.details().unwrap_or_default();
+            Reply::Error(format!("{} {details}", error.code()))
+        }
+        other => Reply::Error(format!("not an answer of RESP2: {other:?}")),
     }
-}
-
-async fn read_line(stream: &mut BufReader<TcpStream>) -> io::Result<String> {
-    let mut line = String::new();
-    if stream.read_line(&mut line).await? == 0 {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    Ok(line.trim_end_matches("\r\n").to_owned())
-}
-
-async fn read_text(stream: &mut BufReader<TcpStream>, length: usize) -> io::Result<Reply> {
-    let mut bytes = vec![0; length + 2];
-    stream.read_exact(&mut bytes).await?;
-    bytes.truncate(length);
-    Ok(Reply::Text(bytes))
-}
-
-async fn read_list(stream: &mut BufReader<TcpStream>, length: usize) -> io::Result<Reply> {
-    let mut items = Vec::new();
-    for _ in 0..length {
-        // Boxed, because a future cannot contain itself.
-        items.push(Box::pin(read_reply(stream)).await?);
-    }
-    Ok(Reply::List(items))
-}
-
-fn invalid(line: &str) -> io::Error {
-    io::Error::new(
-        io::ErrorKind::InvalidData,
-        format!("not a Redis answer: {line:?}"),
-    )
 }

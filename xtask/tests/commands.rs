@@ -1,9 +1,5 @@
 //! Runs the `cargo` commands of all documents. They include the whole test suite, so this test is
 //! not a part of it.
-#![allow(
-    clippy::unwrap_used,
-    reason = "in a test a failed unwrap is a failed test"
-)]
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -28,7 +24,7 @@ const LEFT_OUT: [(&str, &str); 13] = [
         "new advisories would fail it; `cargo xtask lint` runs its other checks",
     ),
     (
-        "test -p xtask --test commands -- --ignored --nocapture",
+        "test -p xtask -- --ignored --nocapture",
         "this test",
     ),
     ("run -p quickstart", NEEDS_A_SERVER),

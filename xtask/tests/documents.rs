@@ -1,8 +1,4 @@
 //! The links of all documents resolve, and their commands `cargo xtask …` exist.
-#![allow(
-    clippy::unwrap_used,
-    reason = "in a test a failed unwrap is a failed test"
-)]
 
 use std::process::Command;
 

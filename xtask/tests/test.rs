@@ -1,12 +1,6 @@
 //! `cargo xtask test` prepares only what the chosen tests need, and says what it left out. Here
 //! scripts replace cargo and docker, and no other program can be found.
 
-#![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "in a test a failed unwrap is a failed test"
-)]
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;

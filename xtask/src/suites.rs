@@ -7,10 +7,9 @@ pub(crate) const SHORT: &str = "\
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 
 /// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.
-pub(crate) const SHORT_TARGETS: [&str; 6] = [
+pub(crate) const SHORT_TARGETS: [&str; 5] = [
     "--lib",
     "--bin=redlock",
-    "--bin=stock",
     "--test=redlock-tests",
     "--test=stock-tests",
     "--test=chaos-tests",

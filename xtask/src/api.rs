@@ -1,4 +1,5 @@
-//! The public API of both crates as files: `CRATE/public-api.txt`, and a copy for each release.
+//! The public API of both crates as files: `CRATE/public-api.txt`, and the lines that each release
+//! has added.
 //!
 //! Each line is a fact that a program can rely on. So the API is compatible with a release exactly
 //! if it still has each line of that release.
@@ -55,12 +56,19 @@ pub(crate) fn update() -> anyhow::Result<ExitCode> {
     keeps_releases(&apis).map(|()| ExitCode::SUCCESS)
 }
 
-/// Copies the listings of the workspace `source` into the folder of its recording. Its own lint has
-/// checked them.
+/// Copies the listings of the workspace `source` into the folder of its recording, without the lines
+/// that another release already promises. Its own lint has checked the listings.
 pub(crate) fn record(source: &Path, folder: &Path) -> anyhow::Result<()> {
     for name in CRATES {
-        let listing = read(&source.join(name).join("public-api.txt"))?;
-        write(&folder.join(format!("{name}-api.txt")), &listing)?;
+        let file = format!("{name}-api.txt");
+        let mut listing = read(&source.join(name).join("public-api.txt"))?;
+        for (_, other) in recordings::list()? {
+            // A release with waivers does not promise all of its lines.
+            if waivers(&other)?.is_empty() {
+                listing = &listing - &read(&other.join(&file))?;
+            }
+        }
+        write(&folder.join(file), &listing)?;
     }
     Ok(())
 }

@@ -94,31 +94,15 @@ pub(crate) fn record(Record { release }: &Record) -> anyhow::Result<ExitCode> {
     announce(&format!("the API and the examples of {release}"));
     let source = check_out(release)?;
     api::record(&source, draft.path())?;
-    copy_examples(&source.join("examples"), &draft.path().join("examples"))?;
+    recordings::add_examples(&source, release, draft.path())?;
     announce(&format!("the data and answers of {release}"));
     run(cargo(&["build", "--workspace", "--all-features"]).args(["--bin", "record"]))?;
     let mut recorder = Command::new(target().join("debug/record"));
     run(recorder.arg(programs).arg(draft.path()))?;
     fs::rename(draft.keep(), &folder)?;
+    recordings::set_newest(release)?;
     eprintln!("  recorded in {}", folder.display());
     Ok(ExitCode::SUCCESS)
-}
-
-/// Copies the source of the examples, without their tests, manifests and pages.
-fn copy_examples(from: &Path, to: &Path) -> anyhow::Result<()> {
-    fs::create_dir(to)?;
-    for entry in fs::read_dir(from)? {
-        let name = entry?.file_name();
-        if name == "tests" || name == "Cargo.toml" || name == "README.md" {
-            continue;
-        }
-        if from.join(&name).is_dir() {
-            copy_examples(&from.join(&name), &to.join(&name))?;
-        } else {
-            fs::copy(from.join(&name), to.join(&name))?;
-        }
-    }
-    Ok(())
 }
 
 /// The build folder of all releases. They share most dependencies.

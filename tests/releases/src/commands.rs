@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Release, programs};
 
-/// The file of a release, with an [`Offer`] for each command, such as `stock logs prune`.
-pub const FILE: &str = "commands.json";
+/// The file of a release, with a line for each command, such as `stock logs prune`, and its
+/// [`Offer`].
+pub const FILE: &str = "commands.jsonl";
 
 /// What one command accepts.
 #[derive(Debug, Serialize, Deserialize)]
@@ -37,8 +38,8 @@ pub async fn list(name: &str, program: &Path) -> anyhow::Result<BTreeMap<String,
 
 /// What the program `name` of a release accepted, and `program` does not, or with another default.
 pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Result<Vec<String>> {
-    let mut recorded: BTreeMap<String, Offer> = release.json(FILE)?;
-    recorded.retain(|command, _| command.split(' ').next() == Some(name));
+    let mut recorded: Vec<(String, Offer)> = release.lines(FILE)?;
+    recorded.retain(|(command, _)| command.split(' ').next() == Some(name));
     anyhow::ensure!(!recorded.is_empty(), "{FILE} does not have `{name}`");
     // The help of a command leaves out the variables that this command does not use.
     let present = list(name, program).await?.into_values();

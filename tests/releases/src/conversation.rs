@@ -1,6 +1,5 @@
 //! Records what a release of `stock` stores and answers, and replays it.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -15,8 +14,8 @@ use crate::{Release, script};
 
 const OPENAPI: &str = "openapi.json";
 
-/// The names that a generated client has. Releases before e679729 have not promised them.
-const OPENAPI_NAMES: &str = "openapi-names.txt";
+/// The releases that have not promised the names in a generated client.
+const WITHOUT_NAMES: [&str; 3] = ["cbd55d1", "171aedf", "94fae6b"];
 
 /// The file that `stock backup` has made of the SQLite database. Releases before 94fae6b have none.
 const BACKUP: &str = "backup.db";
@@ -139,10 +138,8 @@ async fn no_longer_described(
     let recorded = OpenApi(release.json(OPENAPI)?);
     let mut gone = &recorded.promises() - &present.promises();
     gone.remove(WAIVED);
-    if release.path(OPENAPI_NAMES).exists() {
-        let names = release.text(OPENAPI_NAMES)?;
-        let names: BTreeSet<_> = names.lines().map(str::to_owned).collect();
-        gone.extend(&names - &present.names());
+    if !WITHOUT_NAMES.iter().any(|name| release.is(name)) {
+        gone.extend(&recorded.names() - &present.names());
     }
     Ok(gone.iter().map(|it| format!("{it} is gone")).collect())
 }
@@ -188,11 +185,6 @@ pub async fn record(release: &Release, servers: Servers, stock: &Path) -> anyhow
         }
         let openapi = instance.expect(&script::get("/openapi.json")).await?;
         release.write_lines(OPENAPI, &[&openapi])?;
-        let names = OpenApi(openapi).names().into_iter();
-        release.write(
-            OPENAPI_NAMES,
-            &String::from_iter(names.map(|name| name + "\n")),
-        )?;
     }
     release.write_lines(&file(servers), &lines)
 }

@@ -63,6 +63,11 @@ impl Release {
         Ok(lines.map(str::to_owned).collect())
     }
 
+    /// Whether this is the recording of the release `name`.
+    pub(crate) fn is(&self, name: &str) -> bool {
+        self.folder.ends_with(name)
+    }
+
     /// The path of one of its files.
     #[must_use]
     pub fn path(&self, file: &str) -> PathBuf {

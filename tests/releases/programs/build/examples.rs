@@ -1,55 +1,37 @@
 //! Declares each example of a release as a module.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, ensure};
 
-use crate::entries;
-
-/// The declarations for the recording in this folder. Copies of sources go into `out`.
+/// Copies the examples of the recording in this folder into `out`, and returns their declarations.
 pub(crate) fn modules(release: &Path, out: &Path) -> anyhow::Result<String> {
-    let folder = release.join("examples");
-    let programs = programs(&folder).with_context(|| folder.display().to_string())?;
-    ensure!(!programs.is_empty(), "{} has no program", folder.display());
+    let name = release.file_name().context("no name")?.to_string_lossy();
     let mut code = String::new();
-    for program in programs {
-        let name = program.strip_prefix(release.parent().context("no parent")?)?;
-        let name = name.to_string_lossy();
-        let name = name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
-        let module = format!("release_{name}");
-        let program = if program.ends_with("src/main.rs") {
-            copy_package(&program, &module, out)?
-        } else {
-            program
-        };
-        code += &format!("#[path = {program:?}]\nmod {module};\n");
+    // Each line is the path of a file, which may be in the recording of another release.
+    for line in fs::read_to_string(release.join("examples.txt"))?.lines() {
+        let mut source = fs::read_to_string(release.with_file_name(line)).context(line.to_owned())?;
+        let (_owner, path) = line.split_once('/').context(line.to_owned())?;
+        let path = format!("{name}/{path}");
+        if let Some((package, _)) = path.split_once("/src/") {
+            // The root of a package becomes a module, so paths from `crate::` must lead there.
+            let root = module(&format!("{package}/src/main.rs"));
+            source = source.replace("crate::", &format!("crate::examples::{root}::"));
+        }
+        let copy = out.join(&path);
+        if source.contains("fn main(") {
+            code += &format!("#[path = {copy:?}]\nmod {};\n", module(&path));
+        }
+        fs::create_dir_all(copy.parent().context("no parent")?)?;
+        fs::write(copy, source)?;
     }
+    ensure!(!code.is_empty(), "{name} has no example");
     Ok(code)
 }
 
-/// Copies the files beside `main`, so that their paths from `crate::` lead into `module`. Returns
-/// the copy of `main`.
-fn copy_package(main: &Path, module: &str, out: &Path) -> anyhow::Result<PathBuf> {
-    let copy = out.join(module);
-    fs::create_dir_all(&copy)?;
-    for file in entries(main.parent().context("no parent")?)? {
-        let source = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
-        let source = source.replace("crate::", &format!("crate::examples::{module}::"));
-        fs::write(copy.join(file.file_name().context("no name")?), source)?;
-    }
-    Ok(copy.join("main.rs"))
-}
-
-/// The files with a function `main`, at any depth.
-fn programs(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for path in entries(folder)? {
-        if path.is_dir() {
-            found.extend(programs(&path)?);
-        } else if fs::read_to_string(&path)?.contains("fn main(") {
-            found.push(path);
-        }
-    }
-    Ok(found)
+/// The name of the module for the program at `path`.
+fn module(path: &str) -> String {
+    let name = path.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+    format!("release_{name}")
 }

@@ -17,8 +17,7 @@ async fn main() -> anyhow::Result<()> {
     let stock = programs.join("stock");
     let mut offers = commands::list("stock", &stock).await?;
     offers.extend(commands::list("redlock", &programs.join("redlock")).await?);
-    let offers = serde_json::to_string_pretty(&offers)? + "\n";
-    release.write(commands::FILE, &offers)?;
+    release.write_lines(commands::FILE, &Vec::from_iter(offers))?;
 
     for servers in [Servers::Redis, Servers::MariaDb] {
         conversation::record(&release, servers, &stock).await?;

@@ -31,6 +31,7 @@ pub(crate) mod load;
 pub(crate) mod own_process;
 pub(crate) mod program;
 pub(crate) mod records;
+pub(crate) mod releases;
 #[cfg(feature = "server-tests")]
 pub(crate) mod resident;
 pub(crate) mod secrets;

@@ -56,8 +56,8 @@ pub(crate) fn update() -> anyhow::Result<ExitCode> {
     keeps_releases(&apis).map(|()| ExitCode::SUCCESS)
 }
 
-/// Copies the listings of the workspace `source` into the folder of its recording, without the lines
-/// that another release already promises. Its own lint has checked the listings.
+/// Copies the listings of the workspace `source` into the folder of its recording, without the
+/// lines that another release already promises. Its own lint has checked the listings.
 pub(crate) fn record(source: &Path, folder: &Path) -> anyhow::Result<()> {
     for name in CRATES {
         let file = format!("{name}-api.txt");

@@ -28,7 +28,10 @@ pub(crate) fn list() -> anyhow::Result<Vec<(String, PathBuf)>> {
 
 /// Names the release that the short suite replays.
 pub(crate) fn set_newest(release: &str) -> anyhow::Result<()> {
-    Ok(fs::write(folder().with_file_name("newest.txt"), format!("{release}\n"))?)
+    Ok(fs::write(
+        folder().with_file_name("newest.txt"),
+        format!("{release}\n"),
+    )?)
 }
 
 /// Records the examples of the workspace `source` in the folder `draft`. Its `examples.txt` names

@@ -1,9 +1,12 @@
 //! Which tests run when, as filters of the test runner. Each test is in exactly one of three
 //! suites: the short one and the long one run for each change, and the slow one before a release.
 
-/// The short suite: `cargo xtask test`.
+/// The short suite: `cargo xtask test`. It leaves the older releases, and three further setups of
+/// the repositories' checks, to the long suite.
 pub(crate) const SHORT: &str = "\
     (package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
+    & not test(/::older_releases$/) \
+    & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 
 /// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.

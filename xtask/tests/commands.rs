@@ -23,10 +23,7 @@ const LEFT_OUT: [(&str, &str); 13] = [
         "deny check",
         "new advisories would fail it; `cargo xtask lint` runs its other checks",
     ),
-    (
-        "test -p xtask -- --ignored --nocapture",
-        "this test",
-    ),
+    ("test -p xtask -- --ignored --nocapture", "this test"),
     ("run -p quickstart", NEEDS_A_SERVER),
     ("run -p blocking-locks", NEEDS_A_SERVER),
     ("run -p election -- NAME", NEEDS_A_SERVER),

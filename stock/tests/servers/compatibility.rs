@@ -6,48 +6,46 @@ mod waiting_orders;
 
 use std::path::Path;
 
+use macro_rules_attribute::apply;
 use releases::site::{Servers, Site};
 use releases::{Release, conversation};
 
 use crate::support::program::STOCK;
+use crate::support::releases::on_each_release;
 
 fn stock() -> &'static Path {
     Path::new(STOCK)
 }
 
-async fn replay(servers: Servers) -> anyhow::Result<()> {
-    Release::check_all(async |release| conversation::replay(release, servers, stock()).await).await
+#[apply(on_each_release)]
+async fn sqlite_and_redis_data_opens_and_gives_the_same_responses(
+    release: &Release,
+) -> anyhow::Result<Vec<String>> {
+    conversation::replay(release, Servers::Redis, stock()).await
 }
 
-#[tokio::test]
-async fn sqlite_and_redis_data_of_each_release_opens_and_gives_the_same_responses()
--> anyhow::Result<()> {
-    replay(Servers::Redis).await
+#[apply(on_each_release)]
+async fn mariadb_and_redis_data_opens_and_gives_the_same_responses(
+    release: &Release,
+) -> anyhow::Result<Vec<String>> {
+    conversation::replay(release, Servers::MariaDb, stock()).await
 }
 
-#[tokio::test]
-async fn mariadb_and_redis_data_of_each_release_opens_and_gives_the_same_responses()
--> anyhow::Result<()> {
-    replay(Servers::MariaDb).await
-}
-
-#[tokio::test]
-async fn the_data_of_each_release_passes_stock_check_before_and_after_migration()
--> anyhow::Result<()> {
-    Release::check_all(async |release| {
-        for servers in [Servers::Redis, Servers::MariaDb] {
-            let site = Site::restore(servers, release).await?;
-            let before = site.expect(stock(), &["check"]).await?;
-            assert!(!before.contains("log entries: 0"), "{before}");
-            site.expect(stock(), &["migrate"]).await?;
-            assert_eq!(site.expect(stock(), &["check"]).await?, before);
-            // This writes the orders that the release has left waiting in Redis.
-            site.expect(stock(), &["reconcile"]).await?;
-            assert_ne!(site.expect(stock(), &["check"]).await?, before);
-        }
-        Ok(Vec::new())
-    })
-    .await
+#[apply(on_each_release)]
+async fn the_data_passes_stock_check_before_and_after_migration(
+    release: &Release,
+) -> anyhow::Result<Vec<String>> {
+    for servers in [Servers::Redis, Servers::MariaDb] {
+        let site = Site::restore(servers, release).await?;
+        let before = site.expect(stock(), &["check"]).await?;
+        assert!(!before.contains("log entries: 0"), "{before}");
+        site.expect(stock(), &["migrate"]).await?;
+        assert_eq!(site.expect(stock(), &["check"]).await?, before);
+        // This writes the orders that the release has left waiting in Redis.
+        site.expect(stock(), &["reconcile"]).await?;
+        assert_ne!(site.expect(stock(), &["check"]).await?, before);
+    }
+    Ok(Vec::new())
 }
 
 #[tokio::test]

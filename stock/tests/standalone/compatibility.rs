@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use macro_rules_attribute::apply;
 use releases::script::{change, create, get};
 use releases::site::{Servers, Site};
 use releases::{Release, commands, conversation, programs};
 
 use crate::support::program::STOCK;
+use crate::support::releases::on_each_release;
 
 fn stock() -> &'static Path {
     Path::new(STOCK)
@@ -17,24 +19,22 @@ async fn commands_flags_defaults_and_variables_of_each_release_still_exist() -> 
     Release::check_all(async |release| commands::gone(release, "stock", stock()).await).await
 }
 
-#[tokio::test]
-async fn the_sqlite_file_of_each_release_opens_and_gives_the_same_responses() -> anyhow::Result<()>
-{
-    Release::check_all(async |release| conversation::replay(release, Servers::None, stock()).await)
-        .await
+#[apply(on_each_release)]
+async fn the_sqlite_file_opens_and_gives_the_same_responses(
+    release: &Release,
+) -> anyhow::Result<Vec<String>> {
+    conversation::replay(release, Servers::None, stock()).await
 }
 
-#[tokio::test]
-async fn the_backup_of_each_release_is_restored_and_gives_the_same_responses() -> anyhow::Result<()>
-{
+#[apply(on_each_release)]
+async fn the_backup_is_restored_and_gives_the_same_responses(
+    release: &Release,
+) -> anyhow::Result<Vec<String>> {
     assert!(conversation::has_backup(&Release::named("94fae6b")));
-    Release::check_all(async |release| {
-        if !conversation::has_backup(release) {
-            return Ok(Vec::new());
-        }
-        conversation::replay_backup(release, stock()).await
-    })
-    .await
+    if !conversation::has_backup(release) {
+        return Ok(Vec::new());
+    }
+    conversation::replay_backup(release, stock()).await
 }
 
 #[tokio::test]

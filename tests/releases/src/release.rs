@@ -9,6 +9,12 @@ use serde::de::DeserializeOwned;
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/recorded");
 
+/// The release that was recorded last.
+const NEWEST: &str = include_str!("../newest.txt").trim_ascii();
+
+/// What a check has found, as sentences.
+type Differences = anyhow::Result<Vec<String>>;
+
 /// The recording of a release.
 #[derive(Debug, Clone)]
 pub struct Release {
@@ -29,14 +35,32 @@ impl Release {
     }
 
     /// Runs a check for every release, and fails if it finds a difference without an upgrade step.
-    pub async fn check_all(
-        check: impl AsyncFn(&Self) -> anyhow::Result<Vec<String>>,
+    pub async fn check_all(check: impl AsyncFn(&Self) -> Differences) -> anyhow::Result<()> {
+        Self::check_chosen(|_| true, check).await
+    }
+
+    /// Like [`Self::check_all`], for the newest release alone.
+    pub async fn check_newest(check: impl AsyncFn(&Self) -> Differences) -> anyhow::Result<()> {
+        Self::check_chosen(|name| name == NEWEST, check).await
+    }
+
+    /// Like [`Self::check_all`], for all releases but the newest.
+    pub async fn check_older(check: impl AsyncFn(&Self) -> Differences) -> anyhow::Result<()> {
+        Self::check_chosen(|name| name != NEWEST, check).await
+    }
+
+    async fn check_chosen(
+        is_chosen: fn(&str) -> bool,
+        check: impl AsyncFn(&Self) -> Differences,
     ) -> anyhow::Result<()> {
-        let folders = fs::read_dir(RECORDED)?.collect::<Result<Vec<_>, _>>()?;
-        ensure!(!folders.is_empty(), "no release is recorded");
+        let mut names = Vec::new();
+        for folder in fs::read_dir(RECORDED)? {
+            names.push(folder?.file_name().to_string_lossy().into_owned());
+        }
+        names.retain(|name| is_chosen(name));
+        ensure!(!names.is_empty(), "no such release is recorded");
         let mut breaks = Vec::new();
-        for folder in folders {
-            let name = folder.file_name().to_string_lossy().into_owned();
+        for name in names {
             let release = Self::named(&name);
             let waivers = release.waivers()?;
             let mut found = check(&release).await.with_context(|| name.clone())?;

@@ -11,7 +11,8 @@ pub(crate) fn modules(release: &Path, out: &Path) -> anyhow::Result<String> {
     let mut code = String::new();
     // Each line is the path of a file, which may be in the recording of another release.
     for line in fs::read_to_string(release.join("examples.txt"))?.lines() {
-        let mut source = fs::read_to_string(release.with_file_name(line)).context(line.to_owned())?;
+        let mut source =
+            fs::read_to_string(release.with_file_name(line)).context(line.to_owned())?;
         let (_owner, path) = line.split_once('/').context(line.to_owned())?;
         let path = format!("{name}/{path}");
         if let Some((package, _)) = path.split_once("/src/") {

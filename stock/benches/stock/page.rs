@@ -17,40 +17,50 @@ const COLUMNS: &[Column] = &[
 ];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 3] = [
-    ("paid orders a second (an order with its payment at p99)", &[
-        Row::new("a flash sale: one article", "shop-hot", RATE).and(P99),
-        Row::new("a gift shop's real orders: about 26 lines, 64 buyers", "shop-history", RATE).and(P99),
-        Row::new("an ordinary day: 1 to 6 of 5,000 articles, some of them popular", "shop-web", RATE).and(P99),
-        Row::new("the same while 200 orders arrive each second: only the time at p99", "shop-steady", P99),
-        Row::new("one of 5,000 articles, none of them popular", "shop-cold", RATE).and(P99),
+const TABLES: [(&str, &[Row]); 4] = [
+    ("paid orders per second", &[
+        Row::new("flash sale of one item", "shop-hot", RATE),
+        Row::new("a gift shop's real orders", "shop-history", RATE),
+        Row::new("ordinary day", "shop-web", RATE),
+        Row::new("no popular item", "shop-cold", RATE),
     ]),
-    ("variants", &[
-        Row::new("the flash sale with one instance, in paid orders a second", "shop-hot-1", RATE),
-        Row::new("the flash sale with eight instances", "shop-hot-8", RATE),
-        Row::new("the time of a lone order (of its payment), in round trips", "shop-alone", ORDER_TRIPS).and(PAYMENT_TRIPS),
-        Row::new("the memory of an instance with 256 buyers", "shop-hot-1", MEMORY),
+    ("time to order and pay, p99", &[
+        Row::new("flash sale of one item", "shop-hot", P99),
+        Row::new("a gift shop's real orders", "shop-history", P99),
+        Row::new("ordinary day", "shop-web", P99),
+        Row::new("ordinary day at 200 orders per second", "shop-steady", P99),
+        Row::new("no popular item", "shop-cold", P99),
+    ]),
+    ("measurement", &[
+        Row::new("paid orders per second in the flash sale, one instance", "shop-hot-1", RATE),
+        Row::new("the same, eight instances", "shop-hot-8", RATE),
+        Row::new("round trips for an order in an idle shop", "shop-alone", ORDER_TRIPS),
+        Row::new("round trips for its payment", "shop-alone", PAYMENT_TRIPS),
+        Row::new("memory of an instance with 256 buyers", "shop-hot-1", MEMORY),
     ]),
     ("one record", &[
-        Row::new("locks of a unit, a second", "http", RATE),
-        Row::new("reads by ids, a second", "http-reads", RATE),
-        Row::new("reads by SKU, a second", "http-reads-by-sku", RATE),
-        Row::new("from a request to a consumer of the change feed, at p99 with 64 clients", "feed", FEED_P99),
+        Row::new("units locked per second", "http", RATE),
+        Row::new("reads by ids per second", "http-reads", RATE),
+        Row::new("reads by SKU per second", "http-reads-by-sku", RATE),
+        Row::new("delay of the change feed with 64 clients, p99", "feed", FEED_P99),
     ]),
 ];
 
 const COMMANDS: &[Row] = &[
-    Row::new("`stock import` of new SKUs", "import", TIME).and(MEMORY),
-    Row::new("`stock copy` of log entries, from SQLite", "copy", TIME).and(MEMORY),
-    Row::new("`stock check` of log entries", "check", TIME).and(MEMORY),
+    Row::new("time to import new SKUs", "import", TIME),
+    Row::new("memory of the import", "import", MEMORY),
+    Row::new("time to copy log entries from SQLite", "copy", TIME),
+    Row::new("memory of the copy", "copy", MEMORY),
+    Row::new("time to check log entries", "check", TIME),
+    Row::new("memory of the check", "check", MEMORY),
 ];
 
 const PANEL: Panel = Panel {
-    heading: "Paid orders a second, with four instances",
+    heading: "Paid orders per second, with four instances",
     rows: &[
-        Row::new("a flash sale: one article", "shop-hot", RATE),
-        Row::new("an ordinary day: mixed baskets", "shop-web", RATE),
-        Row::new("no article in demand", "shop-cold", RATE),
+        Row::new("flash sale of one item", "shop-hot", RATE),
+        Row::new("ordinary day: mixed baskets", "shop-web", RATE),
+        Row::new("no popular item", "shop-cold", RATE),
     ],
 };
 
@@ -63,7 +73,7 @@ pub(crate) fn tables(sheet: &Sheet, rows: u32) -> String {
     });
     let commands = Table {
         heading: &format!("{} rows", Unit::Number.show(rows.into())),
-        columns: &[column(Contender::Redlock, "time (memory)")],
+        columns: &[column(Contender::Redlock, "`stock`")],
         rows: COMMANDS,
     };
     let tables = service.iter().chain([&commands]);

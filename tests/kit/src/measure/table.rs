@@ -28,7 +28,6 @@ pub struct Row {
     pub(super) label: &'static str,
     pub(super) scene: &'static str,
     pub(super) measure: Measure,
-    in_brackets: Option<Measure>,
 }
 
 impl Row {
@@ -40,15 +39,7 @@ impl Row {
             label,
             scene,
             measure,
-            in_brackets: None,
         }
-    }
-
-    /// Shows a second measure in brackets.
-    #[must_use]
-    pub const fn and(mut self, measure: Measure) -> Self {
-        self.in_brackets = Some(measure);
-        self
     }
 
     pub(super) fn median(&self, sheet: &Sheet, column: &Column) -> Option<f64> {
@@ -56,15 +47,8 @@ impl Row {
     }
 
     fn cell(&self, sheet: &Sheet, column: &Column) -> String {
-        let show = |measure: Measure| {
-            let median = sheet.median(self.scene, measure, column.contender)?;
-            Some(measure.unit.show(median))
-        };
-        let figure = show(self.measure).unwrap_or_default();
-        match self.in_brackets.and_then(show) {
-            Some(second) => format!("{figure} ({second})"),
-            None => figure,
-        }
+        let median = self.median(sheet, column);
+        median.map_or_else(String::new, |median| self.measure.unit.show(median))
     }
 }
 
@@ -105,7 +89,7 @@ fn a_benchmark_table_omits_rows_and_columns_without_measurements() {
         heading: "a second",
         columns: &columns,
         rows: &[
-            Row::new("a sale", "hot: 1 node", rate).and(wait),
+            Row::new("a sale", "hot: 1 node", rate),
             Row::new("a quiet day", "cold", rate),
         ],
     };
@@ -114,6 +98,6 @@ fn a_benchmark_table_omits_rows_and_columns_without_measurements() {
     sheet.add("hot: 1 node", "ours", vec![(rate, 2_010.0), (wait, 0.18)]);
     assert_eq!(
         table.markdown(&sheet).unwrap(),
-        "| a second | run | ours |\n|---|---|---:|\n| a sale | `hot` | 2,010 (180 ms) |\n"
+        "| a second | run | ours |\n|---|---|---:|\n| a sale | `hot` | 2,010 |\n"
     );
 }

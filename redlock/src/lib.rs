@@ -105,7 +105,16 @@ mod shared;
 /// [command]: crate::command
 /// [operating]: crate::operating
 /// [reference]: crate::reference
+/// [exclusion]: #why-exclusion-holds
+/// [tokens]: #why-tokens-grow
+/// [floor]: #why-a-counter-can-expire
+/// [restarts]: #why-a-restart-is-safe
+/// [failover]: #why-a-sentinel-failover-is-safe
+/// [cluster]: #how-a-client-recognises-its-cluster
+/// [promises]: #promises
+/// [conditions]: #a-failover-behind-sentinels
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
+#[cfg_attr(doc, doc = include_str!("../docs/proofs.md"))]
 pub mod safety {}
 
 /// How to use locks in a program.

@@ -1,5 +1,5 @@
-//! What a connection knows of a server that Sentinels have named. safety.md has the rules, under "A
-//! failover behind Sentinels".
+//! What a connection knows of a server that Sentinels have named. proofs.md has the rules, under
+//! "Why a Sentinel failover is safe".
 
 use std::fmt;
 use std::time::Duration;

@@ -53,7 +53,7 @@ end
 
 -- The floor ---------------------------------------------------------------------------------------
 
--- The floor stands in for the counters that have expired. "Why a counter can expire" in safety.md
+-- The floor stands in for the counters that have expired. "Why a counter can expire" in proofs.md
 -- has the rules. Its key holds the floor and the high-water mark, with 16 digits each.
 
 local LEAST, MOST = '0000000000000000', '9999999999999999'

@@ -1,4 +1,4 @@
-//! Follows the primary that the Sentinels of a `redis+sentinel://` URL name. safety.md has the
+//! Follows the primary that the Sentinels of a `redis+sentinel://` URL name. proofs.md has the
 //! rules and their proof.
 //!
 //! A task for each Sentinel keeps [asking](question), and puts the latest response on a [board].

@@ -26,7 +26,7 @@ async fn client(nodes: &[SimNode], seed: u64) -> (Redlock, Vec<SimLink>) {
     (redlock, links)
 }
 
-/// The steps are those under "Restarted nodes" in `docs/safety.md`.
+/// The steps are those under "Why a restart is safe" in `docs/proofs.md`.
 #[tokio::test(start_paused = true)]
 async fn a_restarted_node_never_counts_for_both_the_holder_and_a_slow_rival() {
     let nodes = three_nodes();

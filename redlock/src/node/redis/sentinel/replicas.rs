@@ -1,5 +1,5 @@
 //! Decides whether a replica follows the primary, while no majority of the Sentinels confirms it.
-//! This is rule 5 in safety.md.
+//! This is rule 5 under "Why a Sentinel failover is safe" in proofs.md.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Recognises the client's cluster by the ids of its servers. safety.md has the rules, under "A
-//! client stays with its cluster".
+//! Recognises the client's cluster by the ids of its servers. proofs.md has the rules, under "How
+//! a client recognises its cluster".
 
 use std::collections::HashSet;
 

@@ -116,16 +116,16 @@ pub struct NodeStatus {
     pub detail: String,
     /// The state of the connection.
     pub connection: ConnectionState,
-    /// When the handle last connected, found its script missing, or loaded the script. A round that
-    /// started before this time waits longer for this node.
+    /// When the handle last connected, found its script missing, or loaded the script. A round
+    /// that started before this time waits longer for this node.
     pub handshake_at: Option<tokio::time::Instant>,
     /// How many releases the node has not responded to yet.
     pub undelivered: usize,
     /// How many of those releases the node has rejected. The handle keeps resending them until
     /// their keys expire.
     pub postponed: usize,
-    /// Whether the node publishes release notices. Unless a quorum of nodes does, waiting processes
-    /// take turns by pausing.
+    /// Whether the node publishes release notices. Unless a quorum of nodes does, waiting
+    /// processes take turns by pausing.
     pub publishes: bool,
     /// Whether restarts of the node go unnoticed, so that the restart guard would protect nothing.
     pub hides_restarts: bool,

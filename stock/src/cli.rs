@@ -57,7 +57,7 @@ Exit status:
      a record differs; import: a row is invalid or rejected)
   2  invalid settings";
 
-/// An inventory service that never oversells, however many buyers want one article at once.
+/// An inventory service that never oversells, however many buyers want one item at once.
 #[derive(Debug, Parser)]
 #[command(version, arg_required_else_help = true, after_help = STATUSES)]
 struct Cli {

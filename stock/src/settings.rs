@@ -98,8 +98,8 @@ pub struct Settings {
     /// Whether to use TLS for the shared Redis: on or off. For a private CA, set SSL_CERT_FILE
     #[arg(long, env = "REDIS_TLS", default_value = "off", value_parser = switch, action = ArgAction::Set)]
     pub redis_tls: bool,
-    /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders before
-    /// they reach the database, so losing Redis data can lose orders
+    /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders
+    /// before they reach the database, so losing Redis data can lose orders
     #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = word::<RepositoryKind>)]
     pub repository: RepositoryKind,
     /// With resident, how far the database may lag behind Redis, 0 to 600 seconds. A lag speeds up
@@ -144,16 +144,17 @@ pub struct Settings {
     /// Timeout for reading a request and for responding to it, 1 to 600 seconds
     #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
     pub request_timeout: Duration,
-    /// Maximum number of reads in flight, and separately of changes, 1 to 1000000. Further requests
-    /// get 503
+    /// Maximum number of reads in flight, and separately of changes, 1 to 1000000. Further
+    /// requests get 503
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
-    /// Maximum number of client connections, 1 to 1000000. Each additional concurrent request on an
-    /// HTTP/2 connection counts as one. Lowered if the hard limit on open files is too small
+    /// Maximum number of client connections, 1 to 1000000. Each additional concurrent request on
+    /// an HTTP/2 connection counts as one. Lowered if the hard limit on open files is too
+    /// small
     #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub clients: usize,
-    /// How long a connection may stay idle, 1 to 3600 seconds. Must exceed the load balancer's idle
-    /// timeout
+    /// How long a connection may stay idle, 1 to 3600 seconds. Must exceed the load balancer's
+    /// idle timeout
     #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds(1..=3_600))]
     pub idle_timeout: Duration,
     /// How long to keep serving after SIGTERM while /readyz returns 503, 0 to 600 seconds

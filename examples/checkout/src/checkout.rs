@@ -40,7 +40,7 @@ pub(crate) enum Held {
 /// What the shop has to do about a payment.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Payment {
-    /// The shop ships the order once, unless it was called off or refunded in full.
+    /// The shop ships the order once, unless it was cancelled or refunded in full.
     Keep,
     Refund,
 }

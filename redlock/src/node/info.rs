@@ -46,8 +46,8 @@ pub struct NodeInfo {
     pub used_memory: Option<u64>,
     /// The `maxmemory` in bytes, if one is set. A full server grants no new locks.
     pub max_memory: Option<u64>,
-    /// How many milliseconds the server's wall clock is ahead of the client's, or a negative number
-    /// if it is behind.
+    /// How many milliseconds the server's wall clock is ahead of the client's, or a negative
+    /// number if it is behind.
     pub clock_ahead_ms: Option<i64>,
     /// The longest `max_ttl` that any client has reported to the server, or zero if none has. This
     /// is `None` if the user may not access the key `redlock:max_ttl`.

@@ -22,8 +22,8 @@ pub(crate) struct Backup {
 
 /// Replaces a SQLite database with a backup. Stop all instances first.
 ///
-/// The backup is checked before anything changes. The replaced database is kept beside the restored
-/// one.
+/// The backup is checked before anything changes. The replaced database is kept next to the
+/// restored one.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
     /// The file that `stock backup` has written.

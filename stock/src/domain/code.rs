@@ -56,7 +56,7 @@ codes! {
     InsufficientStock 409 "insufficient_stock" "not enough units are available",
     InsufficientLocked 409 "insufficient_locked" "not enough units are locked, or they belong to orders",
     InsufficientReserved 409 "insufficient_reserved" "not enough units are reserved, or they belong to orders",
-    HoldNotFound 409 "hold_not_found" "the order has no units of this article",
+    HoldNotFound 409 "hold_not_found" "the order has no units of this item",
     HoldExceeded 409 "hold_exceeded" "the order holds fewer units than requested",
     HoldExpired 409 "hold_expired" "the hold of the order has expired",
     HoldChanged 409 "hold_changed" "the hold has changed meanwhile",

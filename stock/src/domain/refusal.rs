@@ -22,7 +22,7 @@ pub enum Refusal {
         held: u64,
         quantity: u64,
     },
-    #[error("order {order_id} has no units of this article: lock some with this `order_id` first")]
+    #[error("order {order_id} has no units of this item: lock some with this `order_id` first")]
     HoldNotFound { order_id: OrderId },
     #[error("{quantity} units asked for, order {order_id} has {}", held.shortage(*operation))]
     HoldExceeded {

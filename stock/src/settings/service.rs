@@ -27,9 +27,9 @@ pub(crate) struct ServiceSettings {
     pub(crate) base: Settings,
     #[command(flatten)]
     tokens: Tokens,
-    /// HOST:PORT that other instances use to forward requests to this one when it is the writer, or
-    /// off to disable forwarding in both directions [default: the bound address; for 0.0.0.0 and
-    /// ::, the local address that leads to the database, or else to a lock node]
+    /// HOST:PORT that other instances use to forward requests to this one when it is the writer,
+    /// or off to disable forwarding in both directions [default: the bound address; for
+    /// 0.0.0.0 and ::, the local address that leads to the database, or else to a lock node]
     #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
     pub(crate) advertise: Option<Advertise>,
     /// How long a lease lasts without renewal, 2 to 60 seconds. May differ between instances

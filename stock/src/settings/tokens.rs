@@ -19,8 +19,8 @@ const VARIABLE: &str = "STOCK_TOKENS";
 #[command(next_help_heading = "Settings (each is also a variable)")]
 #[non_exhaustive]
 pub struct Tokens {
-    /// Scoped tokens, as comma-separated SCOPE:TOKEN pairs. The scopes are read, order, monitor and
-    /// admin. Each token follows the rules for STOCK_API_TOKEN [default: none]
+    /// Scoped tokens, as comma-separated SCOPE:TOKEN pairs. The scopes are read, order, monitor
+    /// and admin. Each token follows the rules for STOCK_API_TOKEN [default: none]
     #[arg(long, env = "STOCK_TOKENS", hide_env_values = true)]
     tokens: Option<Secret>,
 }

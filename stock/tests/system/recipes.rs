@@ -184,7 +184,7 @@ async fn a_payment_retried_after_cancellation_is_replayed_and_reserves_nothing()
     site.send(&recipes.event("54-paid", &[])).await.replayed();
     assert_eq!(site.sum("sku=MUG", &["reserved_stock"]).await, 0);
     let table = Document::read("stock/docs/orders.md").text;
-    assert!(table.contains("ships the order once, unless it was called off"));
+    assert!(table.contains("ships the order once, unless it was cancelled"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

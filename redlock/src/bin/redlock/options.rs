@@ -78,11 +78,9 @@ impl Command {
 /// lock; 69 if no quorum of nodes responds; 76 if the lock was lost; 64 if an option or variable is
 /// invalid; 126 if the command cannot be started; 127 if it cannot be found.
 #[derive(Debug, Args)]
-#[command(
-    after_long_help = "To run a cron job on just one of several hosts:
+#[command(after_long_help = "To run a cron job on just one of several hosts:
   redlock run report --at-least 1h --max-hold 6h --if-held skip --wait 2m -- /usr/local/bin/report.sh
-Without --max-hold, a job that hangs keeps the lock, and every later run is skipped."
-)]
+Without --max-hold, a job that hangs keeps the lock, and every later run is skipped.")]
 pub(crate) struct Run {
     /// The resource to lock. If you name several, redlock locks all of them or none.
     #[arg(value_name = "NAME")]
@@ -110,8 +108,8 @@ pub(crate) struct Run {
     /// [default: about 16s].
     #[arg(long, value_parser = wait, value_name = "TIME")]
     pub(crate) wait: Option<Wait>,
-    /// Whether to wait for a held lock, or skip the command and exit with 0 immediately. With skip,
-    /// `--wait` still applies if nodes are unreachable or hosts tie.
+    /// Whether to wait for a held lock, or skip the command and exit with 0 immediately. With
+    /// skip, `--wait` still applies if nodes are unreachable or hosts tie.
     #[arg(long, default_value = "wait", value_name = "ACTION")]
     pub(crate) if_held: IfHeld,
     /// Keep the lock at least this long, even if the command finishes sooner or the host crashes.
@@ -122,8 +120,8 @@ pub(crate) struct Run {
     /// it has exited [default: unlimited].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_hold: Option<Duration>,
-    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills immediately. Capped at half the
-    /// ttl if the lock cannot be renewed [default: 3s].
+    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills immediately. Capped at half
+    /// the ttl if the lock cannot be renewed [default: 3s].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) grace: Option<Duration>,
     /// Send SIGTERM and forwarded signals to the whole job, or to the command first and its
@@ -167,7 +165,8 @@ pub(crate) struct Inspect {
     /// The resource to inspect.
     #[arg(value_name = "NAME")]
     pub(crate) resource: String,
-    /// Show the value even if the key never expires, which means it is not a lease and may be data.
+    /// Show the value even if the key never expires, which means it is not a lease and may be
+    /// data.
     #[arg(long)]
     pub(crate) include_data: bool,
     #[command(flatten)]

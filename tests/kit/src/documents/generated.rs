@@ -87,7 +87,7 @@ pub fn flags(program: &Command, wanted: impl Fn(&Arg) -> bool) -> String {
     let rows = flags
         .into_iter()
         .map(|([flag, default, meaning], names)| [flag, names.join(", "), default, meaning]);
-    table(["flag", "of", "default", "meaning"], rows)
+    table(["flag", "commands", "default", "meaning"], rows)
 }
 
 /// Returns the cells that describe a flag: its name, its default and its meaning.

@@ -9,8 +9,15 @@ pub(crate) const SHORT: &str = "\
     & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 
-/// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.
-pub(crate) const SHORT_TARGETS: [&str; 5] = [
+/// The packages and targets that the short suite builds. NOTE: they must have every test that
+/// [`SHORT`] matches.
+pub(crate) const SHORT_TARGETS: [&str; 9] = [
+    "--package=redlock",
+    "--package=stock",
+    "--package=chaos",
+    // Builds nothing, but gives `serde_json` the features that it has in the whole workspace.
+    // Otherwise the long suite would build it again, with all that depends on it.
+    "--package=xtask",
     "--lib",
     "--bin=redlock",
     "--test=redlock-tests",

@@ -42,6 +42,9 @@ enum Requirement {
     Containers,
 }
 
+/// Chooses all packages.
+const WORKSPACE: &str = "--workspace";
+
 /// The variable for the number of parallel tests.
 const THREADS: &str = "NEXTEST_TEST_THREADS";
 
@@ -96,7 +99,7 @@ fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
     let shared = has_stock.then_some(shared_servers::SQL);
     let _servers = SharedServers::start(shared.as_slice(), &mut command)?;
     command
-        .arg("--lib")
+        .args([WORKSPACE, "--lib"])
         .args(programs.flat_map(|program| ["--test", program]))
         .args(extra);
     Ok(code(command.status()?))
@@ -119,14 +122,9 @@ fn run_long(options: &Options) -> anyhow::Result<ExitCode> {
     let no_containers = why_no_containers(options)?;
     let packages = setup::packages_to_install(&needs::of_all(no_containers.is_none()))?;
     let install = || setup::install(&packages).and_then(|()| python::environment());
-    let python = install_while_building(install, || build_tests(&[]))?;
+    let python = install_while_building(install, || build_tests(&[WORKSPACE]))?;
     announce("doc tests");
-    run(&mut cargo(&[
-        "test",
-        "--workspace",
-        "--doc",
-        "--all-features",
-    ]))?;
+    run(&mut cargo(&["test", WORKSPACE, "--doc", "--all-features"]))?;
     let provided = Provided {
         shared: shared_servers::of_all(no_containers.is_none()),
         python: Some(python),
@@ -215,6 +213,7 @@ fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<Exit
     } else {
         "without-containers"
     });
+    command.arg(WORKSPACE);
     let _servers = SharedServers::start(&provided.shared, &mut command)?;
     announce("tests");
     command.envs(
@@ -244,10 +243,10 @@ fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<Exit
     Ok(code(without(&left_out, command, &arguments)?))
 }
 
-/// Builds the tests of these targets, or all tests for an empty list.
+/// Builds the tests of these packages and targets.
 fn build_tests(targets: &[&str]) -> anyhow::Result<()> {
     announce("build");
-    run(cargo(&["test", "--workspace", "--all-features", "--no-run"]).args(targets))
+    run(cargo(&["test", "--all-features", "--no-run"]).args(targets))
 }
 
 /// A runner that was ended by a signal has no exit code. This is a failure too.
@@ -261,7 +260,7 @@ fn code(status: ExitStatus) -> ExitCode {
 }
 
 fn runner(profile: &str) -> Command {
-    let mut command = cargo(&["nextest", "run", "--workspace", "--all-features"]);
+    let mut command = cargo(&["nextest", "run", "--all-features"]);
     command.args(["--profile", profile]);
     wait_together(&mut command);
     command

@@ -46,7 +46,7 @@ fn standalone_tests_need_no_program() {
     let (success, said) = xtask(&[STANDALONE], &[]);
     assert!(success, "{said}");
     assert!(
-        said.contains("--profile default filter with Python ''"),
+        said.contains("--profile default --workspace filter with Python ''"),
         "{said}"
     );
     assert!(

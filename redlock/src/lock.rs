@@ -137,8 +137,8 @@ impl LockRequest {
     /// trip. The lease itself is valid and renewed as usual.
     ///
     /// The resource becomes free early if a quorum of nodes lacks the key, for example after they
-    /// restart without their data. [`Guard::release`] copies the key to any reachable nodes that
-    /// lack it.
+    /// restart without their data. If `time` is longer than `max_ttl`, [`Guard::release`] tries to
+    /// copy the key to any reachable nodes that lack it.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -37,7 +37,7 @@ const LOOK: Duration = Duration::from_millis(1);
 ///
 /// Dropping the last handle blocks for up to the node timeout, until the connected nodes have
 /// responded to all releases. A program that drops its guard and returns from `main` therefore
-/// leaves no keys behind.
+/// leaves no lock keys behind.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -180,7 +180,8 @@ impl Redlock {
 
     /// Waits up to `timeout` for a quorum of nodes to be ready to vote, and returns whether that
     /// happened. If it returns `false`, [`node_status`](Self::node_status) tells you why. Freshly
-    /// started nodes do not vote until the [restart guard](crate::RestartGuard) ends.
+    /// started nodes do not vote until the [restart guard](crate::RestartGuard) ends, which takes
+    /// about 11 s by default.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -24,8 +24,8 @@ const AFTER_QUARANTINE: Duration = Duration::from_secs(5);
 /// clock.
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
-/// Configures a [`Redlock`]. You do not need a runtime to build one, because it does not connect
-/// until the first lock is requested.
+/// Configures a [`Redlock`]. You do not need a runtime to build one, and it does not connect to the
+/// nodes until you first use it.
 ///
 /// ```
 /// use std::time::Duration;
@@ -173,9 +173,9 @@ impl Builder {
     /// Sets how long the nodes keep a name's token counter after its last use. This must be at
     /// least as long as any client's `max_ttl`.
     ///
-    /// Each name takes up memory on every node for this long. Once its counter has expired, tokens
-    /// still increase as long as the clients' clocks differ by less than the time since the last
-    /// lease.
+    /// Each name takes up memory on every node for this long. If its counter has expired or been
+    /// lost, tokens still increase as long as the clients' clocks differ by less than the time
+    /// since the last lease.
     ///
     /// By default, a counter lives for about a minute, after which the node's
     /// [floor](crate::safety) stands in for it. Where that is not possible, such as on a cluster,

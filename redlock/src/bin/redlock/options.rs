@@ -104,8 +104,8 @@ pub(crate) struct Run {
     /// How long the lock lasts if redlock is killed (the lease time).
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
     pub(crate) ttl: Duration,
-    /// How long to wait for the lock: a time, 0 or forever. The default outlasts the restart guard
-    /// [default: about 16s].
+    /// How long to wait for the lock: a time, 0 (do not wait) or forever. The default outlasts the
+    /// restart guard [default: about 16s].
     #[arg(long, value_parser = wait, value_name = "TIME")]
     pub(crate) wait: Option<Wait>,
     /// Whether to wait for a held lock, or skip the command and exit with 0 immediately. With
@@ -262,7 +262,7 @@ pub(crate) struct NodeOptions {
         value_name = "TEXT"
     )]
     pub(crate) key_prefix: String,
-    /// How long to wait for a node to respond. Connecting may take two seconds longer.
+    /// How long to wait for a node to respond. Connecting may take up to two seconds longer.
     #[arg(long, default_value = "500ms", value_parser = time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
     /// The longest lease that any client uses. All clients must agree, so prefer setting

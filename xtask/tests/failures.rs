@@ -33,6 +33,14 @@ fn a_failed_check_fails_prerelease_and_the_next_check_still_runs() {
 }
 
 #[test]
+fn a_named_check_that_cannot_run_fails_prerelease() {
+    let output = with_failing_cargo(&["prerelease", "oldest-rust"]);
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(!output.status.success(), "{said}");
+    assert!(said.contains("NOT RUN oldest-rust"), "{said}");
+}
+
+#[test]
 fn xtask_chaos_exits_with_the_status_of_the_chaos_program() {
     let output = with_failing_cargo(&["chaos", "--list"]);
     assert_eq!(output.status.code(), Some(3));

@@ -10,9 +10,6 @@ on:
 permissions:
   contents: read
 
-env:
-  CARGO_PROFILE_DEV_DEBUG: "false"
-
 jobs:
   # Debian has a package for each program that the tests need.
   check:

@@ -10,9 +10,6 @@ on:
 permissions:
   contents: read
 
-env:
-  CARGO_PROFILE_DEV_DEBUG: "false"
-
 jobs:
   check:
     strategy:

@@ -2,12 +2,13 @@
 //! suites: the short one and the long one run for each change, and the slow one before a release.
 
 /// The short suite: `cargo xtask test`. It leaves to the long suite the older releases, three
-/// further setups of the repositories' checks, and the modules whose tests take over 10 s each.
+/// further setups of the repositories' checks, and the tests that take longest.
 pub(crate) const SHORT: &str = "\
     (package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
     & not test(/::older_releases$/) \
     & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
     & not test(/::(crontab|order_model|real_failovers)::/) \
+    & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 
 /// The packages and targets that the short suite builds. NOTE: they must have every test that

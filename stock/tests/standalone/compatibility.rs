@@ -14,9 +14,11 @@ fn stock() -> &'static Path {
     Path::new(STOCK)
 }
 
-#[tokio::test]
-async fn commands_flags_defaults_and_variables_of_each_release_still_exist() -> anyhow::Result<()> {
-    Release::check_all(async |release| commands::gone(release, "stock", stock()).await).await
+#[apply(on_each_release)]
+async fn commands_flags_defaults_and_variables_still_exist(
+    release: &Release,
+) -> anyhow::Result<Vec<String>> {
+    commands::gone(release, "stock", stock()).await
 }
 
 #[apply(on_each_release)]

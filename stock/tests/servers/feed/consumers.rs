@@ -73,8 +73,9 @@ async fn long_polling_feed_consumers_share_their_database_reads() {
     }
     let read = statements().await - before;
     println!("50 consumers have waited for 2 s: {read} statements");
-    // Without sharing, each consumer would cause twenty a second.
-    let most = 60 * began.elapsed().as_secs();
+    // Without sharing, each consumer would cause twenty a second. A wait can end up to one poll
+    // interval early, and must not be rounded down to a single second then.
+    let most = 60 * began.elapsed().as_secs().max(2);
     assert!((2..most).contains(&read), "{read} statements");
 }
 

@@ -1,13 +1,16 @@
 //! Which tests run when, as filters of the test runner. Each test is in exactly one of three
 //! suites: the short one and the long one run for each change, and the slow one before a release.
 
-/// The short suite: `cargo xtask test`. It leaves to the long suite the older releases, three
-/// further setups of the repositories' checks, and the tests that take longest.
+/// The short suite: `cargo xtask test`. It leaves these to the long suite, line by line: three
+/// tiers, the older releases, three further setups of the repositories' checks, the failures of
+/// servers with replicas, the demo, and the other tests that take longest.
 pub(crate) const SHORT: &str = "\
     (package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
     & not test(/::older_releases$/) \
     & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
-    & not test(/::(crontab|order_model|real_failovers)::/) \
+    & not test(/^servers::(nodes::(cluster|sentinel)|cli::failovers|service::database_hosts)::/) \
+    & not test(/::program::demo::/) \
+    & not test(/::(crontab|order_model|real_failovers)::|::the_documented_shell_examples_/) \
     & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 

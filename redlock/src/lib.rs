@@ -113,6 +113,8 @@ mod shared;
 /// [cluster]: #how-a-client-recognises-its-cluster
 /// [promises]: #promises
 /// [conditions]: #a-failover-behind-sentinels
+/// [guard]: crate::operating#the-restart-guard
+/// [counters]: crate::operating#long-counters
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 #[cfg_attr(doc, doc = include_str!("../docs/proofs.md"))]
 pub mod safety {}
@@ -131,6 +133,10 @@ pub mod guide {}
 /// [guide]: crate::guide
 /// [reference]: crate::reference
 /// [safety]: crate::safety
+/// [floor]: crate::safety#why-a-counter-can-expire
+/// [rustls]: crate::guide#programs-that-have-rustls-already
+/// [stays]: crate::safety#a-client-stays-with-its-cluster
+/// [conditions]: crate::safety#a-failover-behind-sentinels
 #[cfg_attr(doc, doc = include_str!("../docs/operating.md"))]
 pub mod operating {}
 
@@ -139,6 +145,7 @@ pub mod operating {}
 /// [operating]: crate::operating
 /// [reference]: crate::reference
 /// [safety]: crate::safety
+/// [guard]: crate::operating#the-restart-guard
 #[cfg_attr(doc, doc = include_str!("../docs/command.md"))]
 pub mod command {}
 
@@ -146,6 +153,9 @@ pub mod command {}
 ///
 /// [command]: crate::command
 /// [operating]: crate::operating#the-restart-guard
+/// [counters]: crate::operating#long-counters
+/// [floor]: crate::safety#why-a-counter-can-expire
+/// [ties]: crate::guide#waiting-and-not-waiting
 #[cfg_attr(doc, doc = include_str!("../docs/reference.md"))]
 pub mod reference {}
 

@@ -73,7 +73,7 @@ pub(crate) fn tables(sheet: &Sheet, rows: u32) -> String {
     });
     let commands = Table {
         heading: &format!("{} rows", Unit::Number.show(rows.into())),
-        columns: &[column(Contender::Redlock, "`stock`")],
+        columns: &[column(Contender::Redlock, "stock")],
         rows: COMMANDS,
     };
     let tables = service.iter().chain([&commands]);

@@ -10,7 +10,7 @@ pub(crate) const SHORT: &str = "\
     & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
     & not test(/^servers::(nodes::(cluster|sentinel)|cli::failovers|service::database_hosts)::/) \
     & not test(/::program::demo::/) \
-    & not test(/::(crontab|order_model|real_failovers)::|::the_documented_shell_examples_/) \
+    & not test(/::(crontab|order_model)::|::the_documented_shell_examples_/) \
     & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/) \
     | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
 

@@ -1,0 +1,244 @@
+//! The calls of a shop, as `stock/docs/orders.md` describes them: set the cart, pay, cancel, and
+//! the events in between.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+/// How often a request is sent before the caller gets the error.
+const ATTEMPTS: u32 = 20;
+
+/// How long a cart is held, in seconds.
+const CART_TIME: u32 = 15 * 60;
+
+/// How long a cart is held while its payment is pending, in seconds.
+const PENDING_TIME: u32 = 7 * 24 * 60 * 60;
+
+/// A SKU and a quantity for each line.
+pub(crate) type Cart = [(String, u64)];
+
+pub(crate) type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// The client of a `stock` service.
+pub(crate) struct Checkout {
+    pub(crate) agent: ureq::Agent,
+    pub(crate) url: String,
+}
+
+/// What has become of a cart.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Held {
+    Yes,
+    /// The order keeps its previous cart.
+    OnlyLeft {
+        sku: String,
+        available: u64,
+    },
+}
+
+/// What the shop has to do about a payment.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Payment {
+    /// The shop ships the order once, unless it was cancelled or refunded in full.
+    Keep,
+    Refund,
+}
+
+/// The amounts in the notice of a refund, in cents.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Refund {
+    pub(crate) paid: u64,
+    /// The sum of all refunds of the payment so far. A chargeback counts as the whole payment.
+    pub(crate) refunded: u64,
+}
+
+impl Checkout {
+    pub(crate) fn config() -> ureq::config::ConfigBuilder<ureq::typestate::AgentScope> {
+        ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .timeout_global(Some(Duration::from_secs(35)))
+    }
+
+    /// Holds a cart for 15 minutes. `revision` must be new for each call, even if the cart is the
+    /// same.
+    pub(crate) fn set_cart(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
+        self.hold(order, revision, cart, CART_TIME)
+    }
+
+    /// Handles a notice that the payment of `cart` is pending, such as a bank transfer. Holds the
+    /// cart for a week.
+    pub(crate) fn pending(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
+        if lines(cart).is_empty() {
+            return Ok(Held::Yes);
+        }
+        let id = format!("{order}-extend-{revision}");
+        let body = json!({"request_id": id, "expires_in": PENDING_TIME});
+        match self.post(&format!("orders/{order}/extend"), &body)? {
+            (409, response) if response["code"] == "hold_expired" && !was_paid(&response) => {
+                self.hold(order, revision, cart, PENDING_TIME)
+            }
+            // Any other 409 means that the notice is late: the order was paid, emptied or
+            // cancelled.
+            (200 | 409, _) => Ok(Held::Yes),
+            (_, response) => Err(response.to_string().into()),
+        }
+    }
+
+    /// Handles a notice that `cart` was paid. It may be late, or the second one. `payment` is the
+    /// provider's id. An order on invoice is paid when it is accepted, with the invoice's number.
+    /// Its money then needs no call.
+    ///
+    /// `cart` must be stored with the payment, and stay as it was even if the order is changed
+    /// later.
+    pub(crate) fn pay(&self, order: &str, payment: &str, cart: &Cart) -> Result<Payment> {
+        let lines = lines(cart);
+        if lines.is_empty() {
+            return Ok(Payment::Keep);
+        }
+        let id = format!("{order}-paid");
+        let body = json!({"request_id": id, "reference": payment, "lines": lines});
+        let (status, response) = self.post(&format!("orders/{order}/reserve"), &body)?;
+        match status {
+            200 => Ok(Payment::Keep),
+            // Another payment has paid the order.
+            409 if response["code"] == "request_conflict" => Ok(Payment::Refund),
+            409 if was_paid(&response) => Ok(Payment::Keep),
+            409 => self.cancel(order).map(|()| Payment::Refund),
+            _ => Err(response.to_string().into()),
+        }
+    }
+
+    /// Handles a notice that a payment was refunded. The order goes on after a partial refund, or
+    /// if another payment has paid it.
+    pub(crate) fn refunded(
+        &self,
+        order: &str,
+        payment: &str,
+        cart: &Cart,
+        refund: Refund,
+    ) -> Result<()> {
+        if refund.refunded < refund.paid || lines(cart).is_empty() {
+            return Ok(());
+        }
+        match self.pay(order, payment, cart)? {
+            Payment::Keep => self.cancel(order),
+            Payment::Refund => Ok(()),
+        }
+    }
+
+    /// Takes articles out of a paid order, and puts others in. `number` must be new for each change
+    /// of the order.
+    ///
+    /// Refund the difference only after this call. Articles that need another payment get an order
+    /// of their own.
+    pub(crate) fn change(
+        &self,
+        order: &str,
+        number: u32,
+        removed: &Cart,
+        added: &Cart,
+    ) -> Result<Held> {
+        let mut operations = Vec::new();
+        for (operation, cart) in [("release", removed), ("lock", added), ("reserve", added)] {
+            for mut line in lines(cart) {
+                line["operation"] = operation.into();
+                line["order_id"] = order.into();
+                operations.push(line);
+            }
+        }
+        if operations.is_empty() {
+            return Ok(Held::Yes);
+        }
+        let id = format!("{order}-change-{number}");
+        let body = json!({"request_id": id, "operations": operations});
+        let (status, response) = self.post("operations", &body)?;
+        held(status, &response)
+    }
+
+    /// Ends an order for good, paid or not. The customer's next cart needs a new order id.
+    pub(crate) fn cancel(&self, order: &str) -> Result<()> {
+        let body = json!({"request_id": format!("{order}-cancel")});
+        match self.post(&format!("orders/{order}/cancel"), &body)? {
+            (200 | 404, _) => Ok(()),
+            (_, response) => Err(response.to_string().into()),
+        }
+    }
+
+    fn hold(&self, order: &str, revision: u32, cart: &Cart, seconds: u32) -> Result<Held> {
+        let id = format!("{order}-cart-{revision}");
+        let lines = lines(cart);
+        if lines.is_empty() {
+            // Unlike a cancellation, this leaves paid units alone. 409 means that nothing was
+            // locked.
+            let body = json!({"request_id": id});
+            return match self.post(&format!("orders/{order}/unlock"), &body)? {
+                (200 | 409, _) => Ok(Held::Yes),
+                (_, response) => Err(response.to_string().into()),
+            };
+        }
+        let body =
+            json!({"request_id": id, "replace": true, "expires_in": seconds, "lines": lines});
+        let (status, response) = self.post(&format!("orders/{order}/lock"), &body)?;
+        held(status, &response)
+    }
+
+    /// Sends a request until it has a definite response. Its id makes that safe.
+    fn post(&self, path: &str, body: &Value) -> Result<(u16, Value)> {
+        let url = format!("{}/v1/{path}", self.url);
+        let send = || -> Result<(u16, Value)> {
+            let mut response = self.agent.post(&url).send_json(body)?;
+            match response.status().as_u16() {
+                status @ 500.. => Err(format!("{url} has responded with {status}").into()),
+                status => Ok((status, response.body_mut().read_json()?)),
+            }
+        };
+        for attempt in 1..ATTEMPTS {
+            if let Ok(response) = send() {
+                return Ok(response);
+            }
+            sleep(Duration::from_millis(10) * attempt * attempt);
+        }
+        send()
+    }
+}
+
+/// Whether the service counts an article. Ask your catalog here: gift cards and downloads have no
+/// stock.
+fn has_stock(sku: &str) -> bool {
+    !sku.starts_with("GIFT-")
+}
+
+/// Returns the lines that have stock. They are sorted, so that each notice of a payment gives the
+/// same request.
+fn lines(cart: &Cart) -> Vec<Value> {
+    let mut cart = cart.to_vec();
+    cart.retain(|(sku, _)| has_stock(sku));
+    cart.sort();
+    let line = |(sku, quantity): &(String, u64)| json!({"sku": sku, "quantity": quantity});
+    cart.iter().map(line).collect()
+}
+
+/// Reads the response to a request that locks units.
+fn held(status: u16, response: &Value) -> Result<Held> {
+    match (
+        status,
+        response["sku"].as_str(),
+        response["available"].as_u64(),
+    ) {
+        (200, _, _) => Ok(Held::Yes),
+        (409, Some(sku), Some(available)) => Ok(Held::OnlyLeft {
+            sku: sku.to_owned(),
+            available,
+        }),
+        _ => Err(response.to_string().into()),
+    }
+}
+
+/// Whether a rejection shows that the order was paid.
+fn was_paid(response: &Value) -> bool {
+    let has_units = |total: &str| response["order"][total].as_u64() > Some(0);
+    ["reserved", "shipped", "refunded"]
+        .into_iter()
+        .any(has_units)
+}

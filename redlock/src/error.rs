@@ -6,10 +6,13 @@ mod node;
 use std::time::Duration;
 
 pub use self::config::ConfigError;
-pub(crate) use self::node::TOOK_OVER;
-pub use self::node::{Cause, NodeError, NodeFailure, join_failures};
+pub(crate) use self::node::FailureKind;
+pub use self::node::{Cause, NodeError, NodeFailure, join_failures, join_reasons};
 use crate::protocol::limits::TtlProblem;
 use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS, default_owner};
+
+/// The setting with which a program turns the restart guard off.
+pub(crate) const GUARD_OFF: &str = "RestartGuard::Off";
 
 /// Why a lock was not acquired.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -56,8 +59,8 @@ pub enum LockError {
     /// Too few nodes granted the lock, because the others did not respond or are not voting.
     #[error(
         "no quorum of lock nodes granted `{resource}`: {}{}",
-        list(nodes),
-        hint_for_tests(nodes)
+        join_failures(nodes),
+        hint_for_tests(nodes, guard_off)
     )]
     #[non_exhaustive]
     Unavailable {
@@ -67,6 +70,10 @@ pub enum LockError {
         nodes: Vec<NodeFailure>,
         /// Whether retrying is pointless until you change a setting, such as a password.
         is_lasting: bool,
+        /// The setting that the message names for turning the restart guard off. The `redlock`
+        /// command replaces it with its flag.
+        #[doc(hidden)]
+        guard_off: &'static str,
     },
     /// The lock did not become free before the wait ran out.
     #[error("`{resource}` was not acquired within {waited:.1?}: {last}")]
@@ -126,7 +133,7 @@ pub enum LockError {
 pub enum ListError {
     /// Fewer than a quorum of nodes could scan their keys, so the list might have missed a held
     /// lock.
-    #[error("no quorum of lock nodes could scan: {}", list(nodes))]
+    #[error("no quorum of lock nodes could scan: {}", join_failures(nodes))]
     #[non_exhaustive]
     Unavailable {
         /// Each node that failed, with its own cause.
@@ -149,7 +156,7 @@ pub enum ExtendError {
     #[error("the lease is lost: {0}")]
     Lost(LossReason),
     /// Too few nodes responded in time. The lease is unchanged, and a retry may succeed.
-    #[error("no quorum of lock nodes responded: {}", list(nodes))]
+    #[error("no quorum of lock nodes responded: {}", join_failures(nodes))]
     #[non_exhaustive]
     Unavailable {
         /// Each node that failed, with its own cause.
@@ -206,6 +213,15 @@ pub enum LossReason {
 }
 
 impl LockError {
+    pub(crate) fn unavailable(resource: &str, nodes: Vec<NodeFailure>, is_lasting: bool) -> Self {
+        Self::Unavailable {
+            resource: resource.to_owned(),
+            nodes,
+            is_lasting,
+            guard_off: GUARD_OFF,
+        }
+    }
+
     /// Returns whether the request failed because another client holds the lock, or held it until
     /// the wait ran out. Clients that keep blocking each other also count as contention. If this
     /// returns `false`, the problem lies with the nodes or the request itself.
@@ -348,12 +364,13 @@ fn tied(retry_after: Duration) -> String {
     )
 }
 
-/// Says how tests avoid the wait, if one of `nodes` has just started.
-pub(crate) fn hint_for_tests(nodes: &[NodeFailure]) -> &'static str {
+/// Says that tests avoid the wait with the setting `guard_off`, if one of `nodes` has just started.
+/// A node that has failed over gets no such hint, because a failover shows that this is no test.
+pub fn hint_for_tests(nodes: &[NodeFailure], guard_off: &str) -> String {
     if nodes.iter().any(NodeFailure::has_just_started) {
-        " (in tests, `RestartGuard::Off` skips this wait)"
+        format!(" (in tests, `{guard_off}` skips this wait)")
     } else {
-        ""
+        String::new()
     }
 }
 
@@ -363,8 +380,4 @@ pub(crate) fn shown(time: Duration) -> String {
         return format!("{} ms", time.as_millis());
     }
     format!("{} s", time.as_millis().div_ceil(1000))
-}
-
-pub(crate) fn list(nodes: &[NodeFailure]) -> String {
-    join_failures(nodes)
 }

@@ -283,11 +283,11 @@ impl LockRequest {
                     .map(|node| NodeFailure::new(node, &error))
                     .collect();
                 let label = self.wanted.as_ref().map(Wanted::label);
-                Err(LockError::Unavailable {
-                    resource: label.unwrap_or_default().into_owned(),
+                Err(LockError::unavailable(
+                    &label.unwrap_or_default(),
                     nodes,
-                    is_lasting: false,
-                })
+                    false,
+                ))
             }
         }
     }

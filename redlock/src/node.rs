@@ -14,6 +14,7 @@ mod responder;
 pub(crate) mod sim;
 #[cfg(feature = "sim")]
 pub mod suite;
+mod warning;
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,10 +23,10 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 pub(crate) use self::floor::LongCounters;
-pub(crate) use self::info::{CLUSTER_REPLACED, UNVERIFIED, WHOLE_CLUSTER};
 pub use self::info::{NodeInfo, Role};
+pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
 pub use self::peers::Peers;
-pub(crate) use self::primary::{CONFIRMATION, LEAST_DOWN_AFTER, NO_MAJORITY, ONE_ADDRESS};
+pub(crate) use self::primary::{CONFIRMATION, LEAST_DOWN_AFTER};
 #[cfg(feature = "tls-no-provider")]
 #[doc(hidden)]
 pub use self::redis::TlsFiles;
@@ -35,10 +36,11 @@ pub use self::redis::{has_tls, mask_urls, script, split_urls};
 pub use self::request::{KeyState, Reply, Request};
 pub(crate) use self::responder::{Recipient, Response};
 pub use self::responder::{Responder, Subscriber};
-use crate::error::Cause;
+pub(crate) use self::warning::{Warning, WarningKind};
 pub use crate::error::NodeError;
+use crate::error::{Cause, FailureKind};
 #[doc(hidden)]
-pub use crate::error::join_failures;
+pub use crate::error::{hint_for_tests, join_failures, join_reasons};
 pub use crate::protocol::resource::Claim;
 
 /// One independent lock server.
@@ -131,6 +133,8 @@ pub struct NodeStatus {
     pub hides_restarts: bool,
     /// Whether the handle accepts any TLS certificate from the server.
     pub is_unverified: bool,
+    /// The kind of failure that `ineligible` and `detail` describe.
+    pub(crate) kind: FailureKind,
     /// How long the latest response took. The default node timeout follows it.
     pub(crate) response_time: Duration,
     /// Why the node keeps long counters, although the manager has no `remember_tokens`.
@@ -138,11 +142,11 @@ pub struct NodeStatus {
     /// The Sentinels' `down-after-milliseconds`, if it is too short for a machine that is cut off.
     pub(crate) short_down_after: Option<Duration>,
     /// What an operator should know about the node's URL, its Sentinels or its cluster.
-    pub(crate) warnings: Option<Arc<[String]>>,
+    pub(crate) warnings: Option<Arc<[Warning]>>,
 }
 
 impl NodeStatus {
-    pub(crate) fn warnings(&self) -> &[String] {
+    pub(crate) fn warnings(&self) -> &[Warning] {
         self.warnings.as_deref().unwrap_or_default()
     }
 
@@ -151,6 +155,7 @@ impl NodeStatus {
         Self {
             ineligible: rejection.map(|rejection| rejection.cause().clone()),
             detail: rejection.map_or("", NodeError::detail).to_owned(),
+            kind: rejection.map(NodeError::kind).unwrap_or_default(),
             ..Self::default()
         }
     }

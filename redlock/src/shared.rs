@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::clock::Moment;
-use crate::error::{Cause, NodeFailure, hint_for_tests, join_failures};
+use crate::error::{Cause, GUARD_OFF, NodeFailure, hint_for_tests, join_failures};
 use crate::key_cache::KeyCache;
 use crate::lease::Lease;
 use crate::lease::renewals::Renewals;
@@ -115,7 +115,8 @@ impl Shared {
         let end = now.after(longest + QUARANTINE_SLACK);
         let logged_until = self.logged_until.lock().replace(end);
         if logged_until.is_none_or(|until| until < now) {
-            let (nodes, hint) = (join_failures(failures), hint_for_tests(failures));
+            let nodes = join_failures(failures);
+            let hint = hint_for_tests(failures, GUARD_OFF);
             tracing::info!("locks wait for the restart guard: {nodes}{hint}");
         }
     }

@@ -43,6 +43,9 @@ pub enum ConfigError {
         what: &'static str,
         /// What is wrong with it, and what is expected.
         reason: String,
+        /// The flag with which the `redlock` command takes this file.
+        #[doc(hidden)]
+        flag: &'static str,
     },
     /// The default ttl is not usable for a lease.
     #[error("ttl of {ttl:?} is invalid: {problem}")]

@@ -5,10 +5,6 @@ use std::time::Duration;
 
 use super::shown;
 
-/// The start of the detail of a quarantine after a failover. [`Cause`] has one variant for a
-/// restart and a failover.
-pub(crate) const TOOK_OVER: &str = "a replica took over recently";
-
 /// Why a node did not vote.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -57,6 +53,31 @@ pub enum Cause {
     Protocol,
 }
 
+/// What this crate knows about a failure beyond its [`Cause`]. Code decides by this, and never by
+/// the text of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum FailureKind {
+    /// The cause says everything that code needs.
+    #[default]
+    Other,
+    /// The user may not use a key of the request.
+    ForbiddenKey,
+    /// The user may not run the command at all.
+    ForbiddenCommand,
+    /// The server or proxy lacks the command.
+    UnknownCommand,
+    /// A sharded server rejected the call because of the slots of its keys.
+    WrongSlots,
+    /// A Sentinel does not know the service.
+    UnknownService,
+    /// The server belongs to another cluster than the client's.
+    ForeignCluster,
+    /// The node waits out the restart guard because of a failover, rather than a restart.
+    RecentFailover,
+    /// The primary has neither a majority of the Sentinels nor a replica.
+    CutOff,
+}
+
 /// A node that failed, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -67,6 +88,7 @@ pub struct NodeFailure {
     pub cause: Cause,
     /// A human-readable message from the node or the system. It may be empty.
     pub detail: String,
+    pub(crate) kind: FailureKind,
 }
 
 impl NodeFailure {
@@ -75,6 +97,7 @@ impl NodeFailure {
             node: node.to_owned(),
             cause: error.cause.clone(),
             detail: error.detail.clone(),
+            kind: error.kind,
         }
     }
 
@@ -84,20 +107,21 @@ impl NodeFailure {
             node: node.to_owned(),
             cause: Cause::Protocol,
             detail: format!("{response:?}"),
+            kind: FailureKind::Other,
         }
     }
 
     /// Whether the node waits out the restart guard after a start, and not after a failover.
-    #[doc(hidden)]
-    pub fn has_just_started(&self) -> bool {
-        matches!(self.cause, Cause::Quarantined { .. }) && !self.detail.starts_with(TOOK_OVER)
+    pub(super) fn has_just_started(&self) -> bool {
+        matches!(self.cause, Cause::Quarantined { .. }) && self.kind != FailureKind::RecentFailover
     }
 
     /// Returns the cause and the detail, for people.
     pub(crate) fn reason(&self) -> String {
-        match in_words(&self.cause, &self.detail) {
-            (cause, "") => cause,
-            (cause, detail) => format!("{cause} ({detail})"),
+        let cause = in_words(&self.cause, self.kind);
+        match self.detail.as_str() {
+            "" => cause,
+            detail => format!("{cause} ({detail})"),
         }
     }
 }
@@ -108,35 +132,40 @@ impl fmt::Display for NodeFailure {
     }
 }
 
-/// Returns the text of `cause`, and what `detail` adds to it.
-fn in_words<'a>(cause: &Cause, detail: &'a str) -> (String, &'a str) {
-    match (cause, detail.strip_prefix(TOOK_OVER)) {
-        (Cause::Quarantined { remaining }, Some(rest)) => {
-            let text = format!(
-                "{TOOK_OVER}, does not vote for another {}",
-                shown(*remaining)
-            );
-            (text, rest.trim_start_matches("; "))
+/// Returns the text of `cause`. Its own text would call a failover a start.
+fn in_words(cause: &Cause, kind: FailureKind) -> String {
+    match (cause, kind) {
+        (Cause::Quarantined { remaining }, FailureKind::RecentFailover) => {
+            format!("the restart guard lasts another {}", shown(*remaining))
         }
-        _ => (cause.to_string(), detail),
+        _ => cause.to_string(),
     }
 }
 
-/// Joins failures of the form `node: reason` into one line. Nodes with the same reason share it:
+/// Joins `failures` into one line, as [`join_reasons`] does.
+pub fn join_failures(failures: &[NodeFailure]) -> String {
+    let reasons = failures
+        .iter()
+        .map(|failure| (&failure.node, failure.reason()));
+    join_reasons(reasons)
+}
+
+/// Joins pairs of a server and a reason into one line. Servers with the same reason share it:
 /// `a, b: timeout; c: replica`.
-pub fn join_failures(failures: impl IntoIterator<Item = impl fmt::Display>) -> String {
-    let failures: Vec<_> = failures.into_iter().map(|it| it.to_string()).collect();
-    let mut groups: Vec<(Vec<&str>, &str)> = Vec::new();
-    for failure in &failures {
-        let (node, reason) = failure.split_at(failure.find(": ").unwrap_or(failure.len()));
+pub fn join_reasons(
+    reasons: impl IntoIterator<Item = (impl fmt::Display, impl fmt::Display)>,
+) -> String {
+    let mut groups: Vec<(Vec<String>, String)> = Vec::new();
+    for (server, reason) in reasons {
+        let (server, reason) = (server.to_string(), reason.to_string());
         match groups.iter_mut().find(|(_, other)| *other == reason) {
-            Some((nodes, _)) => nodes.push(node),
-            None => groups.push((vec![node], reason)),
+            Some((servers, _)) => servers.push(server),
+            None => groups.push((vec![server], reason)),
         }
     }
     let lines = groups
         .iter()
-        .map(|(nodes, reason)| nodes.join(", ") + reason);
+        .map(|(servers, reason)| format!("{}: {reason}", servers.join(", ")));
     lines.collect::<Vec<_>>().join("; ")
 }
 
@@ -147,8 +176,7 @@ pub struct NodeError {
     detail: String,
     sent: bool,
     is_lasting: bool,
-    is_about_keys: bool,
-    is_about_slots: bool,
+    kind: FailureKind,
 }
 
 impl NodeError {
@@ -160,8 +188,7 @@ impl NodeError {
             detail: detail.into(),
             sent: true,
             is_lasting,
-            is_about_keys: false,
-            is_about_slots: false,
+            kind: FailureKind::Other,
         }
     }
 
@@ -203,28 +230,12 @@ impl NodeError {
         Self { detail, ..self }
     }
 
-    /// The same failure, which says that the user may not use a key of the request.
-    pub(crate) fn about_keys(self) -> Self {
-        Self {
-            is_about_keys: true,
-            ..self
-        }
+    pub(crate) fn with_kind(self, kind: FailureKind) -> Self {
+        Self { kind, ..self }
     }
 
-    pub(crate) fn is_about_keys(&self) -> bool {
-        self.is_about_keys
-    }
-
-    /// Notes that a sharded server has rejected a call because of the slots of its keys.
-    pub(crate) fn about_slots(self) -> Self {
-        Self {
-            is_about_slots: true,
-            ..self
-        }
-    }
-
-    pub(crate) fn is_about_slots(&self) -> bool {
-        self.is_about_slots
+    pub(crate) fn kind(&self) -> FailureKind {
+        self.kind
     }
 
     pub(crate) fn detail(&self) -> &str {
@@ -250,11 +261,46 @@ impl NodeError {
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match in_words(&self.cause, &self.detail) {
-            (cause, "") => f.write_str(&cause),
-            (cause, detail) => write!(f, "{cause}: {detail}"),
+        let cause = in_words(&self.cause, self.kind);
+        match self.detail.as_str() {
+            "" => f.write_str(&cause),
+            detail => write!(f, "{cause}: {detail}"),
         }
     }
 }
 
 impl std::error::Error for NodeError {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_kind_of_a_failure_tells_a_failover_from_a_start_and_its_text_does_not() {
+        let remaining = Duration::from_secs(5);
+        let error = NodeError::unsent(
+            Cause::Quarantined { remaining },
+            "a replica took over recently",
+        );
+        assert!(NodeFailure::new("a", &error).has_just_started());
+
+        let error = NodeError::unsent(Cause::Quarantined { remaining }, "other words");
+        let failure = NodeFailure::new("a", &error.with_kind(FailureKind::RecentFailover));
+        assert!(!failure.has_just_started());
+        assert!(!failure.to_string().contains("started"), "{failure}");
+    }
+
+    #[test]
+    fn nodes_share_a_reason_even_if_their_names_look_like_the_start_of_one() {
+        let failure = |node, cause| NodeFailure::new(node, &NodeError::new(cause, ""));
+        let failures = [
+            failure("eu: a", Cause::Timeout),
+            failure("eu: b", Cause::Replica),
+            failure("us: c", Cause::Timeout),
+        ];
+        assert_eq!(
+            join_failures(&failures),
+            "eu: a, us: c: timeout; eu: b: replica"
+        );
+    }
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::inspect::{Inspection, NodeInspection, NodeState};
-use crate::error::{Cause, NodeError, NodeFailure};
+use crate::error::{Cause, NodeError, NodeFailure, join_failures};
 use crate::node::Request;
 use crate::protocol::quorum::{Outcome, quorum};
 use crate::protocol::resource::{holder, owner_of};
@@ -139,7 +139,7 @@ impl fmt::Display for LockState {
         match self {
             Self::Held { owner, .. } => write!(f, "held by {owner}"),
             Self::Free => f.write_str("free"),
-            Self::Unknown { nodes } => write!(f, "unknown: {}", crate::error::list(nodes)),
+            Self::Unknown { nodes } => write!(f, "unknown: {}", join_failures(nodes)),
         }
     }
 }

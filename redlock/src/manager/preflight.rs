@@ -10,10 +10,10 @@ use self::trial::{Report, Trial, TrialResult};
 use super::Redlock;
 use super::votes::Votes;
 use crate::background::with_timers;
-use crate::error::{Cause, NodeFailure, shown};
+use crate::error::{Cause, FailureKind, NodeFailure, join_reasons, shown};
 use crate::node::{
     LEAST_DOWN_AFTER, LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED,
-    WHOLE_CLUSTER,
+    WHOLE_CLUSTER, WarningKind,
 };
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
@@ -53,6 +53,8 @@ pub struct NodePreflight {
     #[deprecated(note = "use `ineligible`")]
     pub barred: Option<Cause>,
     short_down_after: Option<Duration>,
+    /// The warnings about this node, without its name.
+    problems: Vec<String>,
 }
 
 impl Preflight {
@@ -73,6 +75,21 @@ impl Preflight {
             let notes = notes.into_iter().flatten();
             notes.map(|note| format!("note: {}: {note}", node.node))
         })
+    }
+
+    /// Returns all warnings in one line, in which nodes with the same problem share it.
+    #[doc(hidden)]
+    pub fn joined_warnings(&self) -> String {
+        let mut problems = Vec::new();
+        for node in &self.nodes {
+            problems.extend(node.problems.iter().map(|problem| (&node.node, problem)));
+        }
+        let mut parts = Vec::new();
+        if !problems.is_empty() {
+            parts.push(join_reasons(problems));
+        }
+        parts.extend(even_number(self.nodes.len()));
+        parts.join("; ")
     }
 
     /// Counts the nodes that vote.
@@ -121,16 +138,12 @@ impl Redlock {
                 rejection,
                 status,
             };
-            preflight.warnings.extend(self.warnings(node, &findings));
-            preflight.nodes.push(findings.into_state(node));
+            let problems = self.problems(&findings);
+            let named = problems.iter().map(|problem| format!("{node}: {problem}"));
+            preflight.warnings.extend(named);
+            preflight.nodes.push(findings.into_state(node, problems));
         }
-        if nodes.len().is_multiple_of(2) {
-            let all = nodes.len();
-            let fewer = all - 1;
-            preflight.warnings.push(format!(
-                "{all} nodes survive no more failures than {fewer} would: use an odd number"
-            ));
-        }
+        preflight.warnings.extend(even_number(nodes.len()));
         preflight
     }
 
@@ -150,9 +163,9 @@ impl Redlock {
         verdict.replies(nodes).map(report).collect()
     }
 
-    fn warnings(&self, node: &str, findings: &Findings) -> Vec<String> {
+    fn problems(&self, findings: &Findings) -> Vec<String> {
         let info = match &findings.report {
-            Err(failure) => return vec![failure.to_string()],
+            Err(failure) => return vec![failure.reason()],
             Ok(info) => info.as_ref(),
         };
         let mut problems = Vec::new();
@@ -197,15 +210,15 @@ impl Redlock {
         } else {
             problems.extend(NodeInfo::problems(info, self.max_ttl));
         }
-        // One of the warnings may be the reason why the node does not vote, which is listed above.
-        let warnings = findings.status.warnings().iter();
-        problems.extend(
-            warnings
-                .filter(|it| **it != findings.status.detail)
-                .cloned(),
-        );
-        let named = |problem| format!("{node}: {problem}");
-        problems.into_iter().map(named).collect()
+        // Being cut off is usually also the reason why the node does not vote, which is listed
+        // above.
+        let is_cut_off = findings.status.kind == FailureKind::CutOff;
+        for warning in findings.status.warnings() {
+            if !(is_cut_off && warning.kind == WarningKind::CutOff) {
+                problems.push(warning.text.clone());
+            }
+        }
+        problems
     }
 }
 
@@ -227,7 +240,7 @@ impl Findings {
         self.rejection.as_ref().is_some_and(explains)
     }
 
-    fn into_state(self, node: &str) -> NodePreflight {
+    fn into_state(self, node: &str, problems: Vec<String>) -> NodePreflight {
         let restricts_names = matches!(self.outcome, TrialResult::NameForbidden);
         let failure = match self.outcome {
             TrialResult::Failed(failure) => Some(failure),
@@ -244,8 +257,17 @@ impl Findings {
             restricts_names,
             long_counters: long_counters.map(long_counters_note),
             short_down_after: self.status.short_down_after,
+            problems,
         }
     }
+}
+
+/// Returns a warning if one node fewer than `nodes` would survive as many failures.
+fn even_number(nodes: usize) -> Option<String> {
+    let fewer = nodes.checked_sub(1).filter(|_| nodes.is_multiple_of(2))?;
+    Some(format!(
+        "{nodes} nodes survive no more failures than {fewer} would: use an odd number"
+    ))
 }
 
 fn long_counters_note(reason: LongCounters) -> String {

@@ -6,13 +6,15 @@
 use std::time::Duration;
 
 use crate::clock::{Clock, Moment};
-use crate::error::{Cause, NodeError, TOOK_OVER};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::floor::{LongCounters, NodeTime};
 use crate::node::primary::{CONFIRMATION, Primary};
 use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER};
 use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::Quarantine;
+
+const TOOK_OVER: &str = "a replica took over recently";
 
 /// The right to vote of one node, as its handle knows it.
 pub(crate) struct Eligibility {
@@ -285,9 +287,13 @@ impl Eligibility {
                  node, and restart this client"
             )
         });
+        let kind = match took_over {
+            Some(_) => FailureKind::RecentFailover,
+            None => FailureKind::Other,
+        };
         let detail: Vec<_> = took_over.into_iter().chain(prolonged).collect();
         let cause = Cause::Quarantined { remaining };
-        Some(NodeError::unsent(cause, detail.join("; ")))
+        Some(NodeError::unsent(cause, detail.join("; ")).with_kind(kind))
     }
 }
 

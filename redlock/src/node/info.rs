@@ -17,10 +17,6 @@ pub(crate) const UNVERIFIED: &str =
 pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO: restarts \
     cannot be recognised, and you must check yourself that maxmemory-policy is noeviction";
 
-/// The problem of a node that has moved to another cluster.
-pub(crate) const CLUSTER_REPLACED: &str = "the known servers of the cluster were gone, and the URL \
-    leads to another cluster, so locks go there now; it does not know the locks of the former one";
-
 /// What a server reports about itself. A field is `None` if the server does not report it, which
 /// happens with some Redis-compatible services.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

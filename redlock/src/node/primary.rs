@@ -7,17 +7,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use crate::clock::{Clock, Moment};
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 
 /// How long a confirmation lasts, counted from its question. The restart guard has this much time
 /// to spare.
 pub(crate) const CONFIRMATION: Duration = Duration::from_secs(1);
-
-/// The start of the warning that the client goes on without a majority.
-pub(crate) const NO_MAJORITY: &str = "no majority of the Sentinels confirms the primary";
-
-/// The start of the warning that several Sentinels may stand behind the URL's only address.
-pub(crate) const ONE_ADDRESS: &str = "the URL has one address for";
 
 /// The responses of a primary that is cut off stop counting within this time. The Sentinels must
 /// not replace it sooner.
@@ -26,9 +20,9 @@ pub(crate) const LEAST_DOWN_AFTER: Duration = Duration::from_secs(4);
 /// Says why the primary at `address` grants and renews nothing.
 pub(crate) fn cut_off(address: &impl fmt::Display) -> String {
     format!(
-        "{NO_MAJORITY} {address}, and no replica follows it, so it may be cut off; locks resume \
-         when either is back. If the other machines are lost permanently, list only the surviving \
-         Sentinel in the URL"
+        "no majority of the Sentinels confirms the primary {address}, and no replica follows it, \
+         so it may be cut off; locks resume when either is back. If the other machines are lost \
+         permanently, list only the surviving Sentinel in the URL"
     )
 }
 
@@ -85,7 +79,8 @@ impl Primary {
 
     /// Returns the error for grants and renewals while the server [is cut off](Self::is_cut_off).
     pub(crate) fn cut_off_error(&self) -> NodeError {
-        NodeError::new(Cause::NotReady, cut_off(&self.addresses.join(" or ")))
+        let detail = cut_off(&self.addresses.join(" or "));
+        NodeError::new(Cause::NotReady, detail).with_kind(FailureKind::CutOff)
     }
 
     /// Waits until a response that has arrived by `arrival` counts, or the server turns out to be

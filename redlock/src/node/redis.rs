@@ -49,7 +49,7 @@ pub use self::url::{has_tls, mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
 use crate::node::connection::{Connection, Progress, Step, Transport};
-use crate::node::{Node, NodeStatus, Peers, Request, Responder, Subscriber};
+use crate::node::{Node, NodeStatus, Peers, Request, Responder, Subscriber, Warning, WarningKind};
 use crate::rng::Rng;
 
 /// A lock node backed by a Redis server, a whole Redis Cluster, or a primary managed by Sentinel.
@@ -89,7 +89,7 @@ use crate::rng::Rng;
 pub struct RedisNode {
     connection: Connection<RedisSession>,
     dialer: Arc<Dialer>,
-    url_warning: Option<Arc<[String]>>,
+    url_warning: Option<Arc<[Warning]>>,
     #[cfg(feature = "cluster")]
     cluster: Option<Arc<whole_cluster::Cluster>>,
     #[cfg(feature = "sentinel")]
@@ -157,6 +157,7 @@ impl RedisNode {
         match Kind::of(url) {
             Kind::Server => {
                 let url::ServerUrl { info, warning } = url::parse(url)?;
+                let warning = warning.map(|text| Warning::new(WarningKind::Advice, text));
                 let url_warning = warning.map(|warning| Arc::from([warning]));
                 Ok(Self {
                     url_warning,
@@ -287,7 +288,7 @@ impl RedisNode {
     /// Says which parameters of the node's URL are ignored. For the `redlock` command.
     #[doc(hidden)]
     pub fn url_warning(&self) -> Option<&str> {
-        Some(self.url_warning.as_ref()?.first()?)
+        Some(&self.url_warning.as_ref()?.first()?.text)
     }
 
     /// Sends `command` over a connection of its own, without a time limit. For the `redlock`

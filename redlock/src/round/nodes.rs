@@ -82,6 +82,7 @@ impl Nodes {
                 node: node.to_owned(),
                 cause: status.ineligible?,
                 detail: status.detail,
+                kind: status.kind,
             })
         })
     }

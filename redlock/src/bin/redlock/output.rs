@@ -17,6 +17,9 @@ use crate::status::{CONTENDED, LOST, NOT_FOUND, NOT_STARTABLE, SYSTEM, UNAVAILAB
 pub(crate) const NO_SHELL: &str = "`redlock run` does not use a shell. To run a line of shell code, \
     write `redlock run NAME -- sh -c 'first && second'`";
 
+/// The flag that turns the restart guard off.
+pub(crate) const GUARD_OFF: &str = "--restart-guard off";
+
 /// Prints results and messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Output {
@@ -261,11 +264,12 @@ fn needs_shell(program: &str) -> bool {
 }
 
 impl From<LockError> for Failure {
-    fn from(error: LockError) -> Self {
-        let message = error
-            .to_string()
-            .replace("`RestartGuard::Off`", "`--restart-guard off`");
-        match reason(&error) {
+    fn from(mut error: LockError) -> Self {
+        if let LockError::Unavailable { guard_off, .. } = reason(&mut error) {
+            *guard_off = GUARD_OFF;
+        }
+        let message = error.to_string();
+        match &*reason(&mut error) {
             LockError::Contended {
                 resource,
                 retry_after,
@@ -316,7 +320,7 @@ impl From<LockError> for Failure {
 }
 
 /// Returns the error behind a timeout.
-fn reason(error: &LockError) -> &LockError {
+pub(crate) fn reason(error: &mut LockError) -> &mut LockError {
     match error {
         LockError::TimedOut { last, .. } => reason(last),
         other => other,

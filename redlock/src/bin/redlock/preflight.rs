@@ -1,6 +1,6 @@
 //! `redlock preflight`: shows the state of every node, and whether it votes.
 
-use redlock::node::{NodeInfo, Role, join_failures};
+use redlock::node::{NodeInfo, Role};
 use redlock::{Cause, NodePreflight, Preflight};
 use serde_json::{Value, json};
 
@@ -56,7 +56,7 @@ fn strictness(options: &options::Preflight, preflight: &Preflight) -> Result<u8,
     if !options.strict || preflight.warnings.is_empty() {
         return Ok(OK);
     }
-    let warnings = join_failures(&preflight.warnings);
+    let warnings = preflight.joined_warnings();
     Err(Failure::unavailable(format!(
         "a quorum of lock nodes votes, but --strict allows no warning: {warnings}"
     )))

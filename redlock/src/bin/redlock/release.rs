@@ -6,7 +6,7 @@
 mod node;
 
 use futures_util::future::join_all;
-use redlock::node::join_failures;
+use redlock::node::join_reasons;
 use redlock::{Inspection, NodeState, Redlock};
 use serde_json::{Value, json};
 
@@ -100,12 +100,11 @@ impl Release<'_> {
 
     fn status(&self) -> Result<u8, Failure> {
         let resource = &self.options.resource;
-        let failed = self.nodes.iter().filter(|node| node.has_failed());
-        let failed: Vec<_> = failed.collect();
+        let failed: Vec<_> = self.nodes.iter().filter_map(Node::failure).collect();
         if !self.last.has_quorum_without(failed.len()) {
             return Err(Failure::unavailable(format!(
                 "no quorum of lock nodes released `{resource}`: {}",
-                join_failures(failed)
+                join_reasons(failed)
             )));
         }
         require_quorum(&self.last)?;

@@ -149,11 +149,7 @@ impl Urls {
                     flag_value(allowed),
                 ));
             }
-            ConfigError::InvalidCertificate { what, .. } => match *what {
-                "CA certificate" => "--cacert",
-                "client certificate" => "--cert",
-                _ => "--key",
-            },
+            ConfigError::InvalidCertificate { flag, .. } => flag,
             ConfigError::HiddenRestarts { node } => {
                 return Failure::usage(format!(
                     "{}: restarts of the shards of `{node}` go unnoticed; give `--restart-guard off` \
@@ -161,13 +157,8 @@ impl Urls {
                     self.source
                 ));
             }
-            // If the error's text already has an example URL, or is about a parameter, only name
-            // where the bad URL came from. Other errors get the list of allowed URL forms below.
-            ConfigError::InvalidUrl { reason, .. }
-                if reason.contains("://") || reason.contains("parameter") =>
-            {
-                self.source
-            }
+            // The error already says what is allowed.
+            ConfigError::InvalidUrl { .. } => self.source,
             ConfigError::InvalidNodeTimeout { .. } => "--node-timeout",
             ConfigError::InvalidOwner { .. } => "--owner",
             ConfigError::InvalidKeyPrefix { .. } => "--key-prefix or REDLOCK_KEY_PREFIX",

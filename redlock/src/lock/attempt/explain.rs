@@ -99,19 +99,16 @@ impl Attempt<'_> {
         let other = other.to_owned();
         let advice = "a cluster is one node, so name its servers in one URL";
         let error = NodeError::new(Cause::SameServer { other }, advice);
-        Some(LockError::Unavailable {
-            resource: self.acquisition.name.to_owned(),
-            nodes: vec![NodeFailure::new(twin, &error)],
-            is_lasting: true,
-        })
+        let failures = vec![NodeFailure::new(twin, &error)];
+        Some(LockError::unavailable(
+            self.acquisition.name,
+            failures,
+            true,
+        ))
     }
 
     pub(super) fn unavailable(&self, verdict: &Verdict) -> LockError {
         let nodes = verdict.failures(&self.acquisition.shared.nodes);
-        LockError::Unavailable {
-            resource: self.acquisition.name.to_owned(),
-            nodes,
-            is_lasting: verdict.is_hopeless(),
-        }
+        LockError::unavailable(self.acquisition.name, nodes, verdict.is_hopeless())
     }
 }

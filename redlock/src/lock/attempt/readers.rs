@@ -107,11 +107,7 @@ impl Acquisition<'_> {
 
     fn too_slow(&self, nodes: Vec<NodeFailure>) -> Failure {
         Failure {
-            error: LockError::Unavailable {
-                resource: self.name.to_owned(),
-                nodes,
-                is_lasting: false,
-            },
+            error: LockError::unavailable(self.name, nodes, false),
             rejection: Rejection::default(),
             is_hopeless: false,
             by_readers: false,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::backlog::{Backlog, Slot};
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::{Request, Responder, Response};
 use crate::protocol::resource::shorten;
@@ -121,7 +121,7 @@ impl Pending {
     /// do not name it.
     fn naming_keys(&self, error: &NodeError) -> NodeError {
         let key = self.request.lock_keys().first();
-        let Some(key) = key.filter(|_| error.is_about_keys()) else {
+        let Some(key) = key.filter(|_| error.kind() == FailureKind::ForbiddenKey) else {
             return error.clone();
         };
         let claim = self.request.claim();

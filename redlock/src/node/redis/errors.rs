@@ -1,10 +1,11 @@
 //! Tells the errors of servers, proxies and TLS apart, and adds what to change. Many differ only in
-//! their text, and no other file reads it.
+//! their text, so this file reads it once, and other files decide by the cause and kind that it
+//! finds.
 
 use redis::{ConnectionAddr, ErrorKind, RedisError};
 
 use super::url::without_secret;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{CallError, Step};
 
 /// Classifies the error of a whole call. After `MOVED`, a connection that `routes` finds the right
@@ -40,22 +41,24 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool)
     if is_cut_off(error) {
         return NodeError::new(Cause::Refused, "a response was cut off");
     }
-    let mut text = without_secret(&error.to_string(), secret);
+    let text = without_secret(&error.to_string(), secret);
     let advice = match error.code() {
         _ if is_cross_slot(error) => {
-            "; on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`"
+            Some("on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`")
         }
-        Some("MOVED") if !routes => "; the server has only a part of a cluster",
-        _ => "",
+        Some("MOVED") if !routes => Some("the server has only a part of a cluster"),
+        _ => None,
     };
-    text.push_str(advice);
     let mut failure = with_words(cause(error), text);
+    if let Some(advice) = advice {
+        failure = failure.with_advice(advice);
+    }
     if is_cross_slot(error) || is_slot_moving(error) {
-        failure = failure.about_slots();
+        failure = failure.with_kind(FailureKind::WrongSlots);
     }
     // Mark the error as lasting if the server has applied nothing and a retry would fail in the
     // same way.
-    let is_lasting = !advice.is_empty() || error.kind() == ErrorKind::Parse || says(error, &NEVER);
+    let is_lasting = advice.is_some() || error.kind() == ErrorKind::Parse || says(error, &NEVER);
     if is_lasting {
         failure.into_lasting()
     } else {
@@ -138,7 +141,7 @@ pub(super) fn operation_error(text: &str) -> NodeError {
     }
     let is_unknown = words.starts_with("Unknown ") || words.starts_with("unknown command");
     let cause = text.split(' ').next().and_then(cause_of_code);
-    let error = NodeError::new(cause.unwrap_or(Cause::Protocol), text);
+    let error = with_words(cause.unwrap_or(Cause::Protocol), text);
     if is_unknown {
         error.into_lasting()
     } else {
@@ -160,37 +163,19 @@ fn cause_of_code(code: &str) -> Option<Cause> {
     }
 }
 
-/// What is missing when a server rejects every use of a command: the user's permission, or the
-/// command itself.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Missing {
-    Permission,
-    Command,
-}
-
-/// Returns what is missing, if `error` says that the command itself is rejected. A rejection of a
-/// key has other words.
-pub(super) fn missing(error: &NodeError) -> Option<Missing> {
-    if error.detail().contains("no permissions to run") {
-        return Some(Missing::Permission);
-    }
-    let is_unknown = error.detail().contains("unknown command");
-    is_unknown.then_some(Missing::Command)
-}
-
-/// Whether a Sentinel rejects `SENTINEL MASTER` because it does not know the service.
-#[cfg(feature = "sentinel")]
-pub(super) fn is_unknown_service(error: &NodeError) -> bool {
-    error.detail().contains("No such master")
-}
+/// Words with which servers reject a request, and the kind of failure that each stands for.
+const KINDS: [(&str, FailureKind); 4] = [
+    ("permissions to access", FailureKind::ForbiddenKey),
+    ("no permissions to run", FailureKind::ForbiddenCommand),
+    ("unknown command", FailureKind::UnknownCommand),
+    ("No such master", FailureKind::UnknownService),
+];
 
 /// Returns a failure with the words of a server.
 fn with_words(cause: Cause, text: String) -> NodeError {
-    if text.contains("permissions to access") {
-        NodeError::new(cause, text).about_keys()
-    } else {
-        NodeError::new(cause, text)
-    }
+    let known = KINDS.iter().find(|(words, _)| text.contains(words));
+    let kind = known.map_or(FailureKind::Other, |(_, kind)| *kind);
+    NodeError::new(cause, text).with_kind(kind)
 }
 
 const MAKE_CERTIFICATE: &str = "a server needs a certificate with its name that is no authority: \
@@ -203,15 +188,12 @@ const IDENTIFY: &str = "the server wants a client certificate that it trusts: gi
     --key (`RedisNode::open_with_tls`)";
 const WITHOUT_TLS: &str = "if the port has no TLS, write redis://";
 const WITH_TLS: &str = "if the port expects TLS, write rediss://";
-pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider";
-pub(super) const INSTALL_PROVIDER: &str = "call `install_default()` of your provider first, or \
-    enable the feature `tls` of the crate `redlock`";
 
 const WRONG_NAME: &str = "not valid for name";
 
 /// Words in errors of TLS that only a change of settings ends, each with its advice. The redis
 /// crate passes on some of these errors as text only.
-const LASTING: [(&str, &str); 9] = [
+const LASTING: [(&str, &str); 8] = [
     ("CaUsedAsEndEntity", MAKE_CERTIFICATE),
     ("UnsupportedCertVersion", MAKE_CERTIFICATE),
     (WRONG_NAME, MAKE_CERTIFICATE),
@@ -220,8 +202,18 @@ const LASTING: [(&str, &str); 9] = [
     ("alert: BadCertificate", IDENTIFY),
     ("alert: UnknownCA", IDENTIFY),
     ("received corrupt message", WITHOUT_TLS),
-    (NO_PROVIDER, INSTALL_PROVIDER),
 ];
+
+/// Returns `failure` as a lasting one, if `error` shows that connecting needs other settings, such
+/// as a certificate or a crypto provider.
+fn wrong_settings(failure: &NodeError, error: &RedisError) -> Option<NodeError> {
+    if error.kind() == ErrorKind::InvalidClientConfig {
+        return Some(failure.clone().into_lasting());
+    }
+    let text = error.to_string();
+    let (_, advice) = LASTING.iter().find(|(words, _)| text.contains(words))?;
+    Some(failure.clone().with_advice(advice).into_lasting())
+}
 
 /// Adds advice to `failure`, which stands for `error` in `step` of connecting to `address`.
 pub(super) fn explain_connecting(
@@ -230,19 +222,18 @@ pub(super) fn explain_connecting(
     step: Step,
     address: &ConnectionAddr,
 ) -> NodeError {
-    let text = failure.detail();
     // Recognise a missing permission by its text, because the redis crate drops the error code when
     // the server rejects `SELECT`.
-    if text.contains("no permissions") {
-        return NodeError::unsent(Cause::Auth, text);
+    if error.to_string().contains("no permissions") {
+        return NodeError::unsent(Cause::Auth, failure.detail());
     }
     // Give no advice about TLS if a response was cut off. The server has begun to respond, so the
     // URL's scheme is right.
     if is_cut_off(error) {
         return failure;
     }
-    if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
-        return failure.with_advice(advice).into_lasting();
+    if let Some(failure) = wrong_settings(&failure, error) {
+        return failure;
     }
     let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
     match (address, step) {
@@ -290,8 +281,8 @@ pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::Connection
     if text.contains(WRONG_NAME) && has_ip_address(host.addr()) {
         return failure.with_advice(ANNOUNCE_NAMES).into_lasting();
     }
-    if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
-        return failure.with_advice(advice).into_lasting();
+    if let Some(failure) = wrong_settings(&failure, error) {
+        return failure;
     }
     let was_cut = ["reset by peer", "broken pipe"]
         .iter()

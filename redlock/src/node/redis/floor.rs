@@ -2,8 +2,8 @@
 
 use redis::{Cmd, Value};
 
-use super::{call, errors};
-use crate::error::Cause;
+use super::call;
+use crate::error::{Cause, FailureKind};
 use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCounters;
 
@@ -20,11 +20,11 @@ pub(super) fn check(
         let Err(CallError::Rejected(error)) = trying.await else {
             return None;
         };
-        match error.cause() {
-            Cause::NotReady | Cause::Replica => None,
+        match (error.cause(), error.kind()) {
+            (Cause::NotReady | Cause::Replica, _) => None,
             // The user may not run the script at all, which says nothing of the keys.
-            _ if errors::missing(&error).is_some() => None,
-            _ if error.is_about_slots() => Some(LongCounters::Slots),
+            (_, FailureKind::ForbiddenCommand | FailureKind::UnknownCommand) => None,
+            (_, FailureKind::WrongSlots) => Some(LongCounters::Slots),
             _ => Some(LongCounters::Forbidden),
         }
     }

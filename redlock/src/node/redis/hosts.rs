@@ -6,7 +6,7 @@ use std::fmt;
 use redis::{ConnectionAddr, ConnectionInfo};
 
 use super::url;
-use crate::error::{Cause, NodeError, join_failures};
+use crate::error::{Cause, NodeError, join_reasons};
 use crate::protocol::quorum::quorum;
 
 /// A server, as a Sentinel or a cluster names it.
@@ -40,15 +40,15 @@ impl fmt::Display for Address {
 
 /// The error of one server.
 pub(super) struct Failure {
-    /// The role and the name of the server, and the text of the error.
-    line: String,
+    /// The role and the name of the server.
+    server: String,
     error: NodeError,
 }
 
 impl Failure {
     pub(super) fn new(role: &str, server: &ConnectionInfo, error: NodeError) -> Self {
-        let line = format!("{role} {}: {}", url::name(server.addr()), error.detail());
-        Self { line, error }
+        let server = format!("{role} {}", url::name(server.addr()));
+        Self { server, error }
     }
 
     pub(super) fn silent(role: &str, server: &ConnectionInfo) -> Self {
@@ -59,7 +59,10 @@ impl Failure {
 /// Returns one error for `failures`. It is lasting if most of them are, so one hung host does not
 /// hide a wrong password.
 pub(super) fn combined(failures: &[Failure]) -> NodeError {
-    let detail = join_failures(failures.iter().map(|it| &it.line));
+    let reasons = failures
+        .iter()
+        .map(|failure| (&failure.server, failure.error.detail()));
+    let detail = join_reasons(reasons);
     let errors = || failures.iter().map(|it| &it.error);
     let is_lasting = errors().filter(|it| it.is_lasting()).count() >= quorum(failures.len());
     let typical = errors().find(|error| error.is_lasting() == is_lasting);

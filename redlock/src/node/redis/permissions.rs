@@ -6,8 +6,7 @@
 use futures_util::future::join_all;
 use redis::{Cmd, Value};
 
-use super::errors::{self, Missing};
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
 
 /// A key that never exists: it is the counter of no name.
@@ -33,20 +32,20 @@ pub(super) fn check(
     });
     async move {
         let responses = join_all(calls).await;
-        let lacking = |what: Missing| -> Vec<_> {
+        let lacking = |kind: FailureKind| -> Vec<_> {
             let lacks = |response: &Result<Value, CallError>| match response {
-                Err(CallError::Rejected(error)) => errors::missing(error) == Some(what),
+                Err(CallError::Rejected(error)) => error.kind() == kind,
                 _ => false,
             };
             let rejected = COMMANDS.iter().zip(&responses).filter(|(_, it)| lacks(it));
             rejected.map(|((name, _), _)| *name).collect()
         };
-        let forbidden = lacking(Missing::Permission).join(" +");
+        let forbidden = lacking(FailureKind::ForbiddenCommand).join(" +");
         if !forbidden.is_empty() {
             let detail = format!("the user lacks the permission +{forbidden}");
             return Some(NodeError::unsent(Cause::Auth, detail));
         }
-        let unknown = lacking(Missing::Command).join(", ");
+        let unknown = lacking(FailureKind::UnknownCommand).join(", ");
         let detail = format!("the server lacks the command {unknown}");
         (!unknown.is_empty()).then(|| NodeError::unsent(Cause::Protocol, detail).into_lasting())
     }

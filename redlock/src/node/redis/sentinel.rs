@@ -31,6 +31,7 @@ use super::url::sentinel::SentinelUrl;
 use crate::background;
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::node::Warning;
 use crate::node::connection::{Progress, Step};
 
 /// The Sentinels of one node. They are asked from the first connection on, until this value is
@@ -65,7 +66,7 @@ impl Sentinels {
     }
 
     /// Returns what stands against the promise across a failover.
-    pub(super) fn warnings(&self) -> Option<Arc<[String]>> {
+    pub(super) fn warnings(&self) -> Option<Arc<[Warning]>> {
         self.board.warnings.lock().clone()
     }
 }

@@ -16,7 +16,6 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_rustls::TlsConnector;
 
-use super::errors::{INSTALL_PROVIDER, NO_PROVIDER};
 use super::threads::Threads;
 use super::tls_files::TlsFiles;
 use super::url;
@@ -150,52 +149,57 @@ pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
 }
 
 fn roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {
-    let what = "CA certificate";
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(pem, what)? {
+    for certificate in certificates(pem, Part::Authority)? {
         roots
             .add(certificate)
-            .map_err(|error| invalid(what, &error.to_string()))?;
+            .map_err(|error| invalid(Part::Authority, &error.to_string()))?;
     }
     Ok(roots)
 }
 
 fn identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError> {
-    let chain = certificates(&client.client_cert, "client certificate")?;
+    let chain = certificates(&client.client_cert, Part::Certificate)?;
     // Replace the parser's error with our own text, because it may quote the private key.
-    let key = PrivateKeyDer::from_pem_slice(&client.client_key).map_err(|_| {
-        invalid(
-            "client key",
-            "expected a PEM private key without a password",
-        )
-    })?;
-    let provider = provider::get()
-        .map_err(|_| invalid("client key", &format!("{NO_PROVIDER}; {INSTALL_PROVIDER}")))?;
+    let key = PrivateKeyDer::from_pem_slice(&client.client_key)
+        .map_err(|_| invalid(Part::Key, "expected a PEM private key without a password"))?;
+    let provider = provider::get().map_err(|_| invalid(Part::Key, provider::NO_PROVIDER))?;
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => {
-            invalid("client key", "it does not belong to the client certificate")
+            invalid(Part::Key, "it does not belong to the client certificate")
         }
         rustls::Error::InvalidCertificate(_) => invalid(
-            "client certificate",
+            Part::Certificate,
             "expected X.509 version 3: sign it with an extension, such as subjectAltName",
         ),
-        other => invalid("client key", &other.to_string()),
+        other => invalid(Part::Key, &other.to_string()),
     })
 }
 
-fn certificates(
-    pem: &[u8],
-    what: &'static str,
-) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
+fn certificates(pem: &[u8], part: Part) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     read.ok()
         .filter(|certificates| !certificates.is_empty())
-        .ok_or_else(|| invalid(what, "expected PEM, with the line BEGIN CERTIFICATE"))
+        .ok_or_else(|| invalid(part, "expected PEM, with the line BEGIN CERTIFICATE"))
 }
 
-fn invalid(what: &'static str, reason: &str) -> ConfigError {
+/// One of the PEM texts that a node can be given.
+#[derive(Clone, Copy)]
+enum Part {
+    Authority,
+    Certificate,
+    Key,
+}
+
+fn invalid(part: Part, reason: &str) -> ConfigError {
+    let (what, flag) = match part {
+        Part::Authority => ("CA certificate", "--cacert"),
+        Part::Certificate => ("client certificate", "--cert"),
+        Part::Key => ("client key", "--key"),
+    };
     ConfigError::InvalidCertificate {
         what,
+        flag,
         reason: reason.to_owned(),
     }
 }

@@ -101,7 +101,7 @@ fn read(url: &str) -> Result<ConnectionInfo, String> {
     // Report only the kind of error, because the parser's message may quote the URL with its
     // password.
     url.into_connection_info()
-        .map_err(|error| error.category().to_owned())
+        .map_err(|error| format!("{}; {EXPECTED}", error.category()))
 }
 
 /// Finds mistakes that the client library does not explain, or takes for a host name.
@@ -126,8 +126,8 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
         _ if scheme(url).is_none() => return Err(EXPECTED.to_owned()),
         other => {
             return Err(format!(
-                "unknown scheme `{}`; expected redis, redis+cluster, redis+sentinel, the same with \
-                 rediss for TLS, or unix",
+                "unknown scheme `{}`; expected redis://, redis+cluster://, redis+sentinel://, the \
+                 same with rediss for TLS, or unix://",
                 shorten(other)
             ));
         }

@@ -4,7 +4,7 @@ use redis::aio::{ConnectionLike as _, MultiplexedConnection};
 use redis::{ConnectionAddr, RedisError, Value};
 
 use super::{errors, introspect, url};
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::CallError;
 
 /// Classifies the error of a whole call on `connection`, which leads to `address`.
@@ -57,7 +57,7 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
 /// usually lacks. A Sentinel rejects such a command even before the login, so its `INFO` may be out
 /// of reach.
 pub(super) fn suspect_sentinel(failure: NodeError, address: &ConnectionAddr) -> NodeError {
-    if errors::missing(&failure) != Some(errors::Missing::Command) {
+    if failure.kind() != FailureKind::UnknownCommand {
         return failure;
     }
     let url = url::name_as("sentinel", address);

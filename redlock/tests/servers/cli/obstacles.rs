@@ -100,9 +100,13 @@ async fn errors_about_a_foreign_key_warn_that_it_may_be_another_librarys_lock() 
 #[tokio::test]
 async fn the_error_for_a_freshly_started_node_suggests_restart_guard_off() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let line = "run job --restart-guard 600 --wait 0 -- true";
-    let said = said(&servers, line, 69).await;
-    assert!(said.contains("`--restart-guard off`"), "{said}");
+    // The name is part of the message, and must come out unchanged.
+    for wait in ["0", "100ms"] {
+        let line = format!("run RestartGuard::Off --restart-guard 600 --wait {wait} -- true");
+        let said = said(&servers, &line, 69).await;
+        assert!(said.contains("granted `RestartGuard::Off`"), "{said}");
+        assert!(said.contains("`--restart-guard off` skips"), "{said}");
+    }
 }
 
 #[tokio::test]

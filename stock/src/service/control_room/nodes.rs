@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use metrics::{gauge, histogram};
-use redlock::{Cause, NodeState, Redlock};
+use redlock::{Cause, NodeFailure, NodeState, Redlock};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -117,10 +117,30 @@ async fn round_trip(node: &CheckedNode, runs: bool) -> Result<Duration, Silence>
         Some(NodeState::Error(failure)) if runs || failure.cause == Cause::Timeout => Err(hung()),
         Some(NodeState::Error(failure)) => Err(Silence {
             state: "down",
-            detail: failure.to_string(),
+            detail: why_down(failure),
             is_rejection: failure.cause == Cause::Protocol,
         }),
         _ => Ok(asked.elapsed()),
+    }
+}
+
+/// Describes `failure` for a page that already shows the node's name and "no connection".
+fn why_down(failure: &NodeFailure) -> String {
+    match (&failure.cause, failure.detail.as_str()) {
+        (cause, "") => cause.to_string(),
+        (Cause::Refused, detail) => detail.to_owned(),
+        (cause, detail) => format!("{cause} ({detail})"),
+    }
+}
+
+/// Describes `cause` for a page that already shows "does not vote".
+fn why_not_voting(cause: &Cause) -> String {
+    match cause {
+        Cause::Quarantined { remaining } => {
+            let seconds = remaining.as_millis().div_ceil(1000);
+            format!("just started, votes in {seconds} s")
+        }
+        other => other.to_string(),
     }
 }
 
@@ -149,11 +169,15 @@ impl CheckedNode {
             && silence.is_rejection
             && self.node.detail.as_ref() != Some(&silence.detail)
         {
-            tracing::warn!(error = silence.detail, "a lock node rejects requests");
+            tracing::warn!(
+                node = self.node.name,
+                error = silence.detail,
+                "a lock node rejects requests"
+            );
         }
         let (state, detail) = match (response, barred) {
             (Err(Silence { state, detail, .. }), _) => (state, Some(detail)),
-            (Ok(_), Some(cause)) => ("not_voting", Some(cause.to_string())),
+            (Ok(_), Some(cause)) => ("not_voting", Some(why_not_voting(&cause))),
             (Ok(_), None) => ("up", None),
         };
         let node = &mut self.node;
@@ -169,5 +193,28 @@ impl CheckedNode {
         if let Some(took) = took {
             histogram!("redlock_node_seconds", "node" => node.name.clone()).record(took);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use redlock::SimNode;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_reason_of_a_node_repeats_neither_its_name_nor_its_state() {
+        let node = SimNode::new("first");
+        let client = Redlock::builder().node(node.clone()).build().unwrap();
+        let mut checked = CheckedNode::new(1, "first".to_owned(), client);
+
+        node.stop();
+        checked.update(round_trip(&checked, false).await, None);
+        assert_eq!(checked.node.detail.as_deref(), Some("the node is stopped"));
+
+        let remaining = Duration::from_millis(4_200);
+        checked.update(Ok(Duration::ZERO), Some(Cause::Quarantined { remaining }));
+        let detail = checked.node.detail.as_deref();
+        assert_eq!(detail, Some("just started, votes in 5 s"));
     }
 }

@@ -105,8 +105,7 @@ function card(node, index, hurtable) {
   name.title = node.name;
   name.textContent = node.name.replace(/^rediss?:\/\//, "");
   state.textContent = WORDS[node.state] ?? node.state;
-  const reason = node.detail?.replace(`${node.name}: `, "").replace(/^no connection \((?:connection )?(.*)\)$/, "$1")
-    .replace("started recently, does not vote for another", "just started, votes in") ?? `responds in ${millis(node.round_ms).replaceAll(" ", "\u00a0")}`;
+  const reason = node.detail ?? `responds in ${millis(node.round_ms).replaceAll(" ", "\u00a0")}`;
   more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}: ${reason}` : reason;
   if (!buttons) return;
   const isDown = node.state === "down";

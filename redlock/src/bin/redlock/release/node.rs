@@ -57,6 +57,14 @@ impl Node {
         matches!(self.deletion, Deletion::Failed(_))
     }
 
+    /// Returns the node's name and the reason, if it has failed.
+    pub(super) fn failure(&self) -> Option<(&str, &str)> {
+        match &self.deletion {
+            Deletion::Failed(reason) => Some((&self.seen.node, reason)),
+            _ => None,
+        }
+    }
+
     pub(super) fn may_delete(&self) -> bool {
         !self.has_failed() && self.deletion != Deletion::Kept
     }

@@ -4,13 +4,13 @@ use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use redlock::node::join_failures;
+use redlock::node::{hint_for_tests, join_failures};
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use serde_json::json;
 use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
-use crate::output::{Failure, Output};
+use crate::output::{self, Failure, GUARD_OFF, Output};
 use crate::run::obstacles::{held, warn_of_outer_run};
 use crate::run::target::Target;
 
@@ -95,15 +95,11 @@ async fn acquire_within(
 /// Converts `error`. Of several names, the message then has the first held one, and the JSON has
 /// all held ones.
 async fn failure(redlock: &Redlock, target: &Target<'_>, mut error: LockError) -> Failure {
-    let reason = match &mut error {
-        LockError::TimedOut { last, .. } => &mut **last,
-        other => other,
-    };
     let LockError::Contended {
         resource,
         has_several_names,
         ..
-    } = reason
+    } = output::reason(&mut error)
     else {
         return error.into();
     };
@@ -271,11 +267,6 @@ fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
 
 /// Explains a wait in which the nodes that vote are no quorum.
 fn too_few_nodes(failures: &[NodeFailure]) -> String {
-    // Give no such hint after a failover, which shows that this is no test.
-    let hint = if failures.iter().any(NodeFailure::has_just_started) {
-        " (in tests, `--restart-guard off` skips this wait)"
-    } else {
-        ""
-    };
+    let hint = hint_for_tests(failures, GUARD_OFF);
     format!("waiting for lock nodes: {}{hint}", join_failures(failures))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Exchange;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::connection::calls::OpenCall;
 use crate::node::connection::{CallError, Pending, Session};
@@ -42,7 +42,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         let count = call.requests.len();
         let replies = match response {
             Err(CallError::Rejected(error))
-                if (*error.cause() == Cause::Auth || error.is_about_slots())
+                if (*error.cause() == Cause::Auth || error.kind() == FailureKind::WrongSlots)
                     && self.has_other_keys(&call.requests) =>
             {
                 self.retry_singly(call.requests, &error);
@@ -107,7 +107,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         let mut known = self.state.known.lock();
         // Learn from the error that the server has hash slots, because a sharded database behind
         // one address does not say so in its `INFO`.
-        known.has_slots |= error.is_about_slots();
+        known.has_slots |= error.kind() == FailureKind::WrongSlots;
         known.handshake_at = Some(Instant::now());
         drop(known);
         if self.session.without_floor().is_none() {

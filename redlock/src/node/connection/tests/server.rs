@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::clock::Clock;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::transport::CallLimits;
 use crate::node::connection::{Call, CallError, Connection, Notice, Pending, Session, Transport};
 use crate::node::primary::Primary;
@@ -115,10 +115,12 @@ impl Server {
     fn rejection(&self, requests: &[Request]) -> Option<NodeError> {
         let keys: Vec<_> = requests.iter().flat_map(Request::lock_keys).collect();
         if keys.iter().any(|key| *key == FORBIDDEN) {
-            return Some(NodeError::new(Cause::Auth, "NOPERM").about_keys());
+            return Some(
+                NodeError::new(Cause::Auth, "NOPERM").with_kind(FailureKind::ForbiddenKey),
+            );
         }
         let has_two_slots = keys.iter().any(|key| hash_tag(key) != hash_tag(keys[0]));
-        let error = NodeError::new(Cause::Protocol, "CROSSSLOT").about_slots();
+        let error = NodeError::new(Cause::Protocol, "CROSSSLOT").with_kind(FailureKind::WrongSlots);
         (has_two_slots && self.kind != Kind::Plain).then(|| error.into_lasting())
     }
 

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use crate::clock::Moment;
 use crate::error::NodeError;
+use crate::node::Warning;
 use crate::node::primary::Standing;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
@@ -28,7 +29,7 @@ pub(super) struct Board {
     pub(super) connecting: watch::Sender<()>,
     /// Marked as changed when a new connection needs fresh [`Details`].
     pub(super) details_wanted: watch::Sender<()>,
-    pub(super) warnings: Mutex<Option<Arc<[String]>>>,
+    pub(super) warnings: Mutex<Option<Arc<[Warning]>>>,
     /// The latest standing of any connection.
     pub(super) standing: Mutex<Standing>,
 }

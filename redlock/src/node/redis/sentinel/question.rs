@@ -11,9 +11,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::board::{Board, Details, INTERVAL, Vote};
 use crate::clock::Clock;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::Progress;
-use crate::node::redis::errors::{self, Missing};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
@@ -200,7 +199,7 @@ async fn ask(
     let address = Address { host, port };
     let details = match details {
         Some(Ok(details)) => details_of(&address, details),
-        Some(Err(error)) if errors::is_unknown_service(&error) => return Err(error),
+        Some(Err(error)) if error.kind() == FailureKind::UnknownService => return Err(error),
         Some(Err(_)) | None => None,
     };
     Ok(Vote {
@@ -238,9 +237,10 @@ fn details_of(address: &Address, response: Value) -> Option<Details> {
 
 /// Adds to the error of a Sentinel which part of the URL to change.
 fn with_advice(error: NodeError) -> NodeError {
-    match errors::missing(&error) {
-        Some(Missing::Command) => error.with_advice(NO_SENTINEL),
-        None if *error.cause() == Cause::Auth => error.with_advice(LOGIN),
+    match error.kind() {
+        FailureKind::UnknownCommand => error.with_advice(NO_SENTINEL),
+        FailureKind::ForbiddenCommand => error,
+        _ if *error.cause() == Cause::Auth => error.with_advice(LOGIN),
         _ => error,
     }
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use super::board::{Board, Report};
 use super::replicas::FEWEST_SENTINELS;
 use crate::background;
-use crate::node::primary::{LEAST_DOWN_AFTER, NO_MAJORITY, ONE_ADDRESS, cut_off};
+use crate::node::primary::{LEAST_DOWN_AFTER, cut_off};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
+use crate::node::{Warning, WarningKind};
 
 const NO_AGE: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a new \
     process does not notice a recent failover, which can give two holders";
@@ -50,14 +51,16 @@ pub(super) fn update(board: &Board, reports: &[Report], addresses: &[Address], s
         .filter(|it| !earlier.contains(it))
         .cloned()
         .collect();
-    let lacked_majority = earlier.iter().any(|it| it.starts_with(NO_MAJORITY));
+    let lacked_majority = earlier
+        .iter()
+        .any(|warning| matches!(warning.kind, WarningKind::NoMajority | WarningKind::CutOff));
     let has_majority_again = lacked_majority && support == Support::Majority;
     *stored = Some(present.into());
     drop(stored);
     let node = board.url.name.clone();
     background::log(move || {
         for warning in new {
-            tracing::warn!(%node, "{warning}");
+            tracing::warn!(%node, "{}", warning.text);
         }
         if has_majority_again {
             tracing::info!(%node, "a majority of the Sentinels names a primary again");
@@ -65,7 +68,12 @@ pub(super) fn update(board: &Board, reports: &[Report], addresses: &[Address], s
     });
 }
 
-fn find(board: &Board, reports: &[Report], addresses: &[Address], support: Support) -> Vec<String> {
+fn find(
+    board: &Board,
+    reports: &[Report],
+    addresses: &[Address],
+    support: Support,
+) -> Vec<Warning> {
     let mut warnings = Vec::new();
     warnings.extend(
         addresses
@@ -80,51 +88,52 @@ fn find(board: &Board, reports: &[Report], addresses: &[Address], support: Suppo
             }
             _ => continue,
         };
-        warnings.push(format!(
-            "Sentinel {}: {problem}",
-            url::name(sentinel.addr())
-        ));
+        let text = format!("Sentinel {}: {problem}", url::name(sentinel.addr()));
+        warnings.push(Warning::new(WarningKind::Advice, text));
     }
     let details = || reports.iter().flatten().flatten().map(|vote| vote.details);
     if details().any(|details| details.is_none()) {
-        warnings.push(NO_AGE.to_owned());
+        warnings.push(Warning::new(WarningKind::SecondHolder, NO_AGE));
     }
     let listed = reports.len();
     let known = details().flatten().map(|details| details.sentinels).max();
     warnings.extend(known.and_then(|known| unlisted(listed, known)));
     if listed == 2 {
-        warnings.push(TWO.to_owned());
+        warnings.push(Warning::new(WarningKind::Advice, TWO));
     }
     if board.dialer.has_short_guard() {
-        warnings.push(SHORT_GUARD.to_owned());
+        warnings.push(Warning::new(WarningKind::SecondHolder, SHORT_GUARD));
     }
     warnings
 }
 
-fn without_majority(address: &Address, support: Support) -> Option<String> {
+fn without_majority(address: &Address, support: Support) -> Option<Warning> {
     let condition = match support {
         Support::Majority => return None,
-        Support::CutOff => return Some(cut_off(address)),
+        Support::CutOff => return Some(Warning::new(WarningKind::CutOff, cut_off(address))),
         Support::Replica => " while a replica follows it",
         Support::Unchecked => "",
     };
-    Some(format!(
-        "{NO_MAJORITY} {address}; locks go on there{condition}, but a failover can give two holders"
-    ))
+    let text = format!(
+        "no majority of the Sentinels confirms the primary {address}; locks go on \
+         there{condition}, but a failover can give two holders"
+    );
+    Some(Warning::new(WarningKind::NoMajority, text))
 }
 
 /// Returns a warning if the URL lists fewer Sentinels than they know of.
-fn unlisted(listed: usize, known: usize) -> Option<String> {
-    match listed {
-        _ if listed >= known => None,
-        1 => Some(format!(
-            "{ONE_ADDRESS} {known} Sentinels, so a failover can give two holders; list each \
-             Sentinel by its own name, because an address in front of several, such as a \
-             Kubernetes Service, counts as one"
-        )),
-        _ => Some(format!(
+fn unlisted(listed: usize, known: usize) -> Option<Warning> {
+    let text = match listed {
+        _ if listed >= known => return None,
+        1 => format!(
+            "the URL has one address for {known} Sentinels, so a failover can give two holders; \
+             list each Sentinel by its own name, because an address in front of several, such as \
+             a Kubernetes Service, counts as one"
+        ),
+        _ => format!(
             "the URL has only {listed} of the {known} Sentinels, so a failover can give two \
              holders; list all of them, or let SENTINEL RESET forget those that are gone"
-        )),
-    }
+        ),
+    };
+    Some(Warning::new(WarningKind::SecondHolder, text))
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use redis::{ErrorKind, RedisResult};
 use rustls::crypto::CryptoProvider;
 
-use crate::node::redis::errors::NO_PROVIDER;
+pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider; call `install_default()` of \
+    your provider first, or enable the feature `tls` of the crate `redlock`";
 
 /// Returns the provider for a connection that this crate opens.
 pub(super) fn get() -> RedisResult<Arc<CryptoProvider>> {

@@ -16,12 +16,12 @@ use super::slots::Slots;
 use crate::background;
 use crate::clock::Clock;
 use crate::error::NodeError;
-use crate::node::CLUSTER_REPLACED;
 use crate::node::connection::Progress;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::{Failure, combined};
 use crate::node::redis::patience::{Patience, TICK};
 use crate::node::redis::url::cluster::ClusterUrl;
+use crate::node::{Warning, WarningKind};
 
 /// How long the other hosts may take to tell the slots, after one host has rejected the client for
 /// good.
@@ -30,12 +30,15 @@ const OTHER_HOSTS: Duration = Duration::from_secs(1);
 const UNDECIDED: &str = "a host of the URL belongs to another cluster, and the known servers do not \
     respond; if the cluster was replaced, restart this client";
 
+const CLUSTER_REPLACED: &str = "the known servers of the cluster were gone, and the URL \
+    leads to another cluster, so locks go there now; it does not know the locks of the former one";
+
 /// The cluster of one node. It outlives the node's connections.
 pub(in crate::node::redis) struct Cluster {
     url: ClusterUrl,
     identity: Mutex<Arc<Identity>>,
     /// Set when the client first moves to another cluster.
-    warnings: OnceLock<Arc<[String]>>,
+    warnings: OnceLock<Arc<[Warning]>>,
 }
 
 /// The first response of a cluster.
@@ -54,7 +57,7 @@ impl Cluster {
         }
     }
 
-    pub(in crate::node::redis) fn warnings(&self) -> Option<Arc<[String]>> {
+    pub(in crate::node::redis) fn warnings(&self) -> Option<Arc<[Warning]>> {
         self.warnings.get().cloned()
     }
 
@@ -90,7 +93,7 @@ impl Cluster {
         let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
         self.warnings
-            .get_or_init(|| [CLUSTER_REPLACED.to_owned()].into());
+            .get_or_init(|| [Warning::new(WarningKind::SecondHolder, CLUSTER_REPLACED)].into());
         let node = self.url.name.clone();
         background::log(move || tracing::warn!(%node, "{CLUSTER_REPLACED}"));
         Ok((hosts, entry))

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use super::slots::Slots;
 use crate::clock::{Clock, Moment};
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::redis::hosts::Address;
 
@@ -35,7 +35,8 @@ impl Identity {
             // cluster keeps its id.
             let is_known = ids.primaries.iter().any(|id| known.ids.contains(id));
             if !is_known && !known.ids.is_empty() && !planted("any-cluster-trusted") {
-                return Err(NodeError::unsent(Cause::NotReady, FOREIGN));
+                let error = NodeError::unsent(Cause::NotReady, FOREIGN);
+                return Err(error.with_kind(FailureKind::ForeignCluster));
             }
             known.ids = ids.primaries.union(&ids.replicas).cloned().collect();
         }
@@ -56,7 +57,7 @@ impl Identity {
 
 /// Whether `error` comes from a server of another cluster.
 pub(super) fn is_foreign(error: &NodeError) -> bool {
-    error.detail() == FOREIGN
+    error.kind() == FailureKind::ForeignCluster
 }
 
 #[cfg(test)]

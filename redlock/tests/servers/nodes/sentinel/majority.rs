@@ -211,7 +211,7 @@ async fn preflight_warns_of_each_unsafe_sentinel_setup() {
 }
 
 #[tokio::test]
-async fn run_and_preflight_warn_that_one_address_for_several_sentinels_counts_as_one() {
+async fn run_and_preflight_warn_of_a_url_that_lacks_some_sentinels() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
     eventually(async || sentinels[0].count("SENTINELS").await == 2).await;
@@ -221,6 +221,11 @@ async fn run_and_preflight_warn_that_one_address_for_several_sentinels_counts_as
         let said = stdout(&output) + &stderr(&output);
         assert!(said.contains("Kubernetes Service, counts as one"), "{said}");
         assert!(!said.contains("RESET"), "{said}");
+
+        let output = against(&url_of(&sentinels[..2]), args).await;
+        assert_status(&output, 0);
+        let said = stdout(&output) + &stderr(&output);
+        assert!(said.contains("only 2 of the 3 Sentinels"), "{said}");
     }
 }
 

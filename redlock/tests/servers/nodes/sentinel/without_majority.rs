@@ -17,11 +17,18 @@ async fn cycle(redlock: &Redlock) -> Result<(), LockError> {
     Ok(())
 }
 
+fn has_noticed_no_majority(redlock: &Redlock) -> bool {
+    let warnings = redlock.exclusion_warnings();
+    warnings
+        .iter()
+        .any(|warning| warning.contains("no majority"))
+}
+
 /// Requires that every lock is granted, until the client has noticed that it has no majority, and
 /// once more after that.
 async fn goes_on_and_warns(redlock: &Redlock) {
     eventually(async || {
-        let has_noticed = !redlock.exclusion_warnings().is_empty();
+        let has_noticed = has_noticed_no_majority(redlock);
         cycle(redlock).await.unwrap();
         has_noticed
     })
@@ -77,7 +84,9 @@ async fn without_a_sentinel_majority_run_executes_its_job_only_while_a_replica_f
     let sentinels = three_sentinels_of(&primary).await;
     let url = url_of(&sentinels);
     let run = ["run", "job", "--wait", "0", "--", "true"];
-    assert_eq!(stderr(&against(&url, &run).await), "");
+    let said = stderr(&against(&url, &run).await);
+    assert_eq!(said.lines().count(), 1, "{said}");
+    assert!(said.contains("the restart guard is off"), "{said}");
     sentinels[0].kill().await.unwrap();
     sentinels[1].pause().await.unwrap();
     let output = against(&url, &run).await;
@@ -150,8 +159,7 @@ async fn with_a_short_list_of_sentinels_or_without_info_a_client_goes_on_without
     }
     kill_all(&sentinels).await;
     for redlock in &managers {
-        let lacks_majority = |warning: &String| warning.contains("no majority");
-        eventually(async || redlock.exclusion_warnings().iter().any(lacks_majority)).await;
+        eventually(async || has_noticed_no_majority(redlock)).await;
         cycle(redlock).await.unwrap();
     }
 }

@@ -1,0 +1,33 @@
+//! What an operator should know about a node's URL, its Sentinels or its cluster.
+
+/// A problem in a node's setup, which the log and `preflight` report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Warning {
+    pub(crate) kind: WarningKind,
+    pub(crate) text: String,
+}
+
+/// What a warning means. Code decides by this, and never by the warning's text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WarningKind {
+    /// Something should be fixed, but locks stay exclusive.
+    Advice,
+    /// Another client may get the same lock.
+    SecondHolder,
+    /// Locks continue although no majority of the Sentinels confirms the primary.
+    NoMajority,
+    /// Locks have stopped, because the primary has neither a majority nor a replica.
+    CutOff,
+}
+
+impl Warning {
+    pub(crate) fn new(kind: WarningKind, text: impl Into<String>) -> Self {
+        let text = text.into();
+        Self { kind, text }
+    }
+
+    /// Whether another client may get the same lock, so that its holder should see the warning.
+    pub(crate) fn concerns_exclusion(&self) -> bool {
+        self.kind != WarningKind::Advice
+    }
+}

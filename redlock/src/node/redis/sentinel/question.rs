@@ -261,6 +261,7 @@ mod tests {
     use super::super::fakes::{board, session};
     use super::*;
     use crate::node::connection::CallError;
+    use crate::node::redis::errors;
 
     /// Returns a Sentinel that names the host `named`, and describes the host `described` with an
     /// age of 9 s. An empty name means that it does not know the service at that command.
@@ -274,9 +275,8 @@ mod tests {
                 .args_iter()
                 .any(|it| it == redis::Arg::Simple(&b"MASTER"[..]));
             match (wants_details, named, described) {
-                (true, _, "") => Err(CallError::Rejected(NodeError::new(
-                    Cause::Protocol,
-                    "No such master",
+                (true, _, "") => Err(CallError::Rejected(errors::operation_error(
+                    "ERR No such master with that name",
                 ))),
                 (true, ..) => Ok(list(&format!(
                     "ip {described} port 1 role-reported-time 9000"

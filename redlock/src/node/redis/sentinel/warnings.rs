@@ -128,7 +128,8 @@ fn unlisted(listed: usize, known: usize) -> Option<Warning> {
         1 => format!(
             "the URL has one address for {known} Sentinels, so a failover can give two holders; \
              list each Sentinel by its own name, because an address in front of several, such as \
-             a Kubernetes Service, counts as one"
+             a Kubernetes Service, counts as one. If the other Sentinels are permanently gone, let \
+             SENTINEL RESET forget them instead"
         ),
         _ => format!(
             "the URL has only {listed} of the {known} Sentinels, so a failover can give two \

@@ -322,7 +322,10 @@ local function extend(first, last, terms, value, token)
   for i = first, last do
     -- A renewal with a shorter ttl must not cut a longer lease.
     local left = call('PTTL', KEYS[i])
-    if left < tonumber(terms.ttl) then
+    if left < 0 and terms.ttl == '0' then
+      -- A `ttl` of 0 only checks the key. PEXPIRE would delete it if an operator has run PERSIST.
+      left = terms.remember
+    elseif left < tonumber(terms.ttl) then
       call('PEXPIRE', KEYS[i], terms.ttl)
       left = terms.ttl
     end
@@ -457,6 +460,10 @@ local function reader_operations()
       return nil
     end
     local left, length, count = call('PTTL', key), #SHARED, 0
+    if left < 0 then
+      -- After PERSIST, the readers' times are unknown. A new reader must not drop them as expired.
+      return nil
+    end
     lock.left = left
     for reader, early in text:gmatch('\n([^\n]+)\n(%d+)') do
       length = length + #reader + #early + 2

@@ -172,6 +172,34 @@ async fn a_renewal_that_may_not_read_its_key_fails_without_losing_the_lease() {
     }
 }
 
+/// After a failover, a client checks its leases with an extension by no time.
+#[tokio::test]
+async fn neither_a_check_nor_a_new_reader_shortens_a_key_that_an_operator_has_persisted() {
+    let server = RedisServer::start().await.unwrap();
+    let node = RedisNode::open(&server.url()).unwrap();
+    let claim = |key: &str, owner: &str| Claim::new([key.to_owned()].into(), owner);
+    let writer = Arc::new(claim("job", "writer"));
+    let reader = Arc::new(claim("catalog", "first").shared());
+    for (claim, expected) in [(writer, Reply::Done), (reader, Reply::NotHeld)] {
+        acquire_on(&node, &claim).await;
+        command(&server, &["PERSIST", &claim.keys()[0]]).await;
+        let check = Request::Extend {
+            claim,
+            ttl: Duration::ZERO,
+            token: FencingToken::new(1).unwrap(),
+        };
+        assert_eq!(ask(&node, check).await, Ok(expected));
+    }
+    acquire_on(&node, &Arc::new(claim("catalog", "second").shared())).await;
+    for key in ["job", "catalog"] {
+        assert_eq!(
+            command(&server, &["PTTL", key]).await.int(),
+            Some(-1),
+            "{key}"
+        );
+    }
+}
+
 /// Shared values are sent once, and each operation still gets its own.
 #[tokio::test]
 async fn batched_acquires_and_extensions_each_keep_their_own_ttl() {

@@ -16,18 +16,18 @@ mod run;
 mod settings;
 mod status;
 mod summary;
+mod usage;
 mod watch;
 
-use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 use clap_complete::Shell;
 
 use crate::options::{Cli, Command};
-use crate::output::{Failure, NO_SHELL, Output};
+use crate::output::{Failure, Output};
 use crate::run::watchdog;
 use crate::status::{OK, SYSTEM, USAGE};
 
@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     }
     let mut cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(error) => return misused(&with_shell_advice(error, &words)),
+        Err(error) => return misused(&usage::with_advice(error, &words)),
     };
     let output = Output::new(cli.command.nodes_mut().is_some_and(|nodes| nodes.json));
     exit_code(execute(&mut cli.command, output), output)
@@ -87,18 +87,6 @@ fn completions(shell: Shell) -> Result<u8, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "redlock", &mut script);
     output::print(&script).map(|()| OK)
-}
-
-/// Replaces clap's tip for `run -c`, which would be to run `-c` as the command.
-fn with_shell_advice(mut error: clap::Error, words: &[OsString]) -> clap::Error {
-    let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
-    let is_run = words.first().is_some_and(|word| word == "run");
-    if is_run && matches!(argument.as_deref(), Some("-c" | "--command")) {
-        error.remove(ContextKind::SuggestedArg);
-        let advice = ContextValue::StyledStrs(vec![NO_SHELL.into()]);
-        error.insert(ContextKind::Suggested, advice);
-    }
-    error
 }
 
 /// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not

@@ -187,6 +187,32 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
 }
 
 #[tokio::test]
+async fn run_without_the_double_dash_fails_and_shows_where_it_belongs() {
+    for line in [
+        "run job cat -v file",
+        "run job du -h .",
+        "run job du -sh",
+        "run job du -h --max-depth=1",
+        "run -r job --ttl 5 ls --help",
+        "run job grep -h -- word file",
+        "run job grep -v -- word file",
+        "run job ./backup.sh",
+        "run job rsync --ttl soon",
+        "run job --json du -h .",
+    ] {
+        let output = output(bare(&Vec::from_iter(line.split(' ')))).await;
+        assert_status(&output, 64);
+        let said = stderr(&output);
+        assert!(
+            said.contains("`redlock run NAME -- PROGRAM ARGS`"),
+            "{line}: {said}"
+        );
+        assert!(!said.contains("as a value"), "{line}: {said}");
+        assert_eq!(stdout(&output), "", "{line}");
+    }
+}
+
+#[tokio::test]
 async fn the_error_for_an_invalid_restart_guard_names_the_environment_variable() {
     for value in ["soon", "0", "86401"] {
         let mut command = bare(&["preflight", "--json"]);
@@ -250,10 +276,16 @@ async fn shell_completions_include_the_subcommands_and_flags() {
 
 #[tokio::test]
 async fn the_help_of_redlock_run_lists_the_exit_statuses() {
-    let output = output(bare(&["run", "--help"])).await;
-    assert_status(&output, 0);
-    for status in ["75", "69", "76", "64", "126", "127"] {
-        assert!(stdout(&output).contains(status), "{status}");
+    for line in [
+        "run --help",
+        "run job --help",
+        "run job --ttl 5 --help -- true",
+    ] {
+        let output = output(bare(&Vec::from_iter(line.split(' ')))).await;
+        assert_status(&output, 0);
+        for status in ["75", "69", "76", "64", "126", "127"] {
+            assert!(stdout(&output).contains(status), "{line}: {status}");
+        }
     }
 }
 

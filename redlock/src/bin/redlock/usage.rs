@@ -1,0 +1,64 @@
+//! Advice for the usual mistakes in the command line of `redlock run`.
+
+use std::ffi::OsString;
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, ArgAction, CommandFactory as _};
+
+use crate::options::Cli;
+use crate::output::NO_SHELL;
+
+const FORM: &str = "put `--` before the program: `redlock run NAME -- PROGRAM ARGS`";
+
+/// Adds advice to clap's `error` about `words`, the arguments of this process. Without the `--`,
+/// clap takes the program for a lock name, and the program's options for ours.
+pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::Error {
+    if words.first().is_none_or(|word| word != "run") {
+        return error;
+    }
+    let has_separator = words.iter().any(|word| word == "--");
+    let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+    let advice = match error.kind() {
+        ErrorKind::DisplayHelp if count_names(words) < 2 => return error,
+        // Printing the help would exit with 0, and cron would not report that the job never ran.
+        ErrorKind::DisplayHelp => {
+            let message = format!(
+                "`-h` or `--help` seems to be meant for your program, so nothing was run; {FORM}. \
+                 For the help, try `redlock run --help`\n"
+            );
+            return clap::Error::raw(ErrorKind::UnknownArgument, message);
+        }
+        _ if matches!(argument.as_deref(), Some("-c" | "--command")) => {
+            error.remove(ContextKind::SuggestedArg);
+            NO_SHELL
+        }
+        // Replace clap's own tip, which would be to run the unknown option as the program.
+        ErrorKind::UnknownArgument if count_names(words) >= 2 => FORM,
+        _ if !has_separator => FORM,
+        _ => {
+            error.remove(ContextKind::Suggested);
+            return error;
+        }
+    };
+    let advice = ContextValue::StyledStrs(vec![advice.into()]);
+    error.insert(ContextKind::Suggested, advice);
+    error
+}
+
+/// Counts the lock names in `words`, as far as they can be parsed.
+fn count_names(words: &[OsString]) -> usize {
+    let help = Arg::new("help")
+        .short('h')
+        .long("help")
+        .action(ArgAction::Count);
+    let lenient = Cli::command()
+        .no_binary_name(true)
+        .ignore_errors(true)
+        .mut_subcommand("run", |run| run.disable_help_flag(true).arg(help));
+    let matches = lenient.try_get_matches_from(words).unwrap_or_default();
+    let Some((_, run)) = matches.subcommand() else {
+        return 0;
+    };
+    let count = |id| run.get_raw(id).map_or(0, Iterator::count);
+    count("names") + count("resources")
+}

@@ -25,7 +25,7 @@ pub enum LockError {
         if *is_tie {
             tied(*retry_after)
         } else {
-            held(&who(holder.as_deref(), *is_own), *retry_after, *never_expires, *too_many_readers)
+            held(&who(holder.as_deref(), *is_shared, *is_own), *retry_after, *never_expires, *too_many_readers)
         }
     )]
     #[non_exhaustive]
@@ -49,6 +49,10 @@ pub enum LockError {
         /// Whether `resource` has several names, of which some may be free.
         #[doc(hidden)]
         has_several_names: bool,
+        /// Whether readers hold the lock. `holder` cannot tell, because a writer may have any
+        /// owner.
+        #[doc(hidden)]
+        is_shared: bool,
         /// Whether the holder is a lease of the same manager.
         #[doc(hidden)]
         is_own: bool,
@@ -321,8 +325,9 @@ impl From<InvalidName> for LockError {
     }
 }
 
-fn who(holder: Option<&str>, is_own: bool) -> String {
+fn who(holder: Option<&str>, is_shared: bool, is_own: bool) -> String {
     match holder {
+        _ if is_shared => "readers".to_owned(),
         Some(owner) if is_own => format!("this process ({owner})"),
         // Another manager of this process has this owner, and so has a container after its restart.
         Some(owner) if owner == default_owner() => {

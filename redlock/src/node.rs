@@ -42,6 +42,8 @@ use crate::error::{Cause, FailureKind};
 #[doc(hidden)]
 pub use crate::error::{hint_for_tests, join_failures, join_reasons};
 pub use crate::protocol::resource::Claim;
+#[doc(hidden)]
+pub use crate::protocol::resource::holder_in_words;
 
 /// One independent lock server.
 ///
@@ -148,6 +150,16 @@ pub struct NodeStatus {
 impl NodeStatus {
     pub(crate) fn warnings(&self) -> &[Warning] {
         self.warnings.as_deref().unwrap_or_default()
+    }
+
+    /// Adds the warning that the node's URL leads to another cluster to `error`, if there is one.
+    /// A client fails in many ways while it stays with the remains of a replaced cluster.
+    pub(crate) fn explain(&self, error: NodeError) -> NodeError {
+        let mut warnings = self.warnings().iter();
+        match warnings.find(|warning| warning.kind == WarningKind::ForeignHost) {
+            Some(warning) => error.with_advice(&warning.text),
+            None => error,
+        }
     }
 
     /// Returns the status of a node that rejects new locks with `rejection`, or votes.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::protocol::limits::TtlProblem;
+use crate::protocol::limits::{LONG_TTL_ADVICE, TtlProblem};
 
 /// A mistake in the configuration. The error includes the offending value, but never a password.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -56,9 +56,7 @@ pub enum ConfigError {
         problem: TtlProblem,
     },
     /// `max_ttl` is shorter than the default ttl.
-    #[error(
-        "max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: raise `Builder::max_ttl` equally in all clients"
-    )]
+    #[error("max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: {LONG_TTL_ADVICE}")]
     MaxTtlBelowTtl {
         /// The configured `max_ttl`.
         max_ttl: Duration,

@@ -8,7 +8,7 @@ use super::inspect::{Inspection, NodeInspection, NodeState};
 use crate::error::{Cause, NodeError, NodeFailure, join_failures};
 use crate::node::Request;
 use crate::protocol::quorum::{Outcome, quorum};
-use crate::protocol::resource::{holder, owner_of};
+use crate::protocol::resource::{holder, holder_in_words, owner_of};
 use crate::round::Until;
 use crate::round::nodes::Nodes;
 
@@ -137,7 +137,7 @@ impl<'a> Entry<'a> {
 impl fmt::Display for LockState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Held { owner, .. } => write!(f, "held by {owner}"),
+            Self::Held { owner, .. } => write!(f, "held by {}", holder_in_words(owner)),
             Self::Free => f.write_str("free"),
             Self::Unknown { nodes } => write!(f, "unknown: {}", join_failures(nodes)),
         }

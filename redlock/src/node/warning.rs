@@ -14,6 +14,8 @@ pub(crate) enum WarningKind {
     Advice,
     /// Another client may get the same lock.
     SecondHolder,
+    /// The client stays with its cluster, although a host of its URL leads to another one.
+    ForeignHost,
     /// Locks continue although no majority of the Sentinels confirms the primary.
     NoMajority,
     /// Locks have stopped, because the primary has neither a majority nor a replica.

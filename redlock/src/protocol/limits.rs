@@ -17,6 +17,12 @@ const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// What to do about a ttl above `max_ttl`. Most programs ask for one because other libraries do not
+/// renew their locks.
+pub(crate) const LONG_TTL_ADVICE: &str = "a lock is renewed while its guard lives, so long work \
+    needs no longer ttl. If you do need one, raise `Builder::max_ttl` to the same value in every \
+    client, and a restarted node grants no locks for that long";
+
 /// How long a node keeps the `max_ttl` that a client has told it. Clients send theirs again every
 /// five seconds.
 pub(crate) fn told_for(max_ttl: Duration) -> Duration {
@@ -39,7 +45,7 @@ pub enum TtlProblem {
         drift: Duration,
     },
     /// The ttl is longer than any client of these nodes may hold a lease.
-    #[error("at most {max_ttl:?} is allowed; `Builder::max_ttl` raises this, in all clients alike")]
+    #[error("at most {max_ttl:?} is allowed; {LONG_TTL_ADVICE}")]
     AboveMax {
         /// The limit, as set by [`Builder::max_ttl`](crate::Builder::max_ttl).
         max_ttl: Duration,

@@ -340,13 +340,18 @@ fn is_printable(text: &str) -> bool {
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
 pub(crate) fn owner_of(value: &[u8]) -> String {
     let Some(owner) = owner_part(value) else {
-        return shorten(&value.escape_ascii().to_string());
+        return shorten_as(&value.escape_ascii().to_string(), value.len());
     };
     let owner = owner.strip_prefix(ESCAPE.as_bytes()).unwrap_or(owner);
     match str::from_utf8(owner) {
         Ok(owner) if is_printable(owner) => owner.to_owned(),
         _ => owner.escape_ascii().to_string(),
     }
+}
+
+/// Returns how a message names `owner`, which is a result of [`owner_of`].
+pub fn holder_in_words(owner: &str) -> &str {
+    if owner == SHARED { "readers" } else { owner }
 }
 
 /// Whether a lock's `value` has the form of [`owner_value`].
@@ -372,6 +377,11 @@ fn owner_part(value: &[u8]) -> Option<&[u8]> {
 
 /// Shortens a name for messages: at most [`MAX_SHOWN`] bytes, then the full length.
 pub(crate) fn shorten(name: &str) -> String {
+    shorten_as(name, name.len())
+}
+
+/// Shortens `name`, which shows a value of `length` bytes.
+fn shorten_as(name: &str, length: usize) -> String {
     if name.len() <= MAX_SHOWN {
         return name.to_owned();
     }
@@ -379,7 +389,7 @@ pub(crate) fn shorten(name: &str) -> String {
         .rev()
         .find(|&at| name.is_char_boundary(at))
         .unwrap_or(0);
-    format!("{}… ({} bytes)", &name[..cut], name.len())
+    format!("{}… ({} bytes)", &name[..cut], length)
 }
 
 #[cfg(test)]
@@ -466,5 +476,7 @@ mod tests {
         assert_eq!(owner(&owner_value("a\nb", [0; 20])), "a\\nb");
         assert_eq!(owner_of(&[0xff, b'"']), "\\xff\\\"");
         assert!(owner_of(&[0; 1 << 20]).len() < 100);
+        let binary = owner_of(&[0xac; 20]);
+        assert!(binary.ends_with("… (20 bytes)"), "{binary}");
     }
 }

@@ -352,6 +352,7 @@ impl<'a> Ticket<'a> {
                 resource: name.to_owned(),
                 retry_after,
                 has_several_names: self.keys.len() > 1,
+                is_shared: false,
                 is_own: holder.is_some(),
                 holder,
                 is_tie: false,

@@ -1,5 +1,6 @@
 //! `redlock list`: shows the locks that are held.
 
+use redlock::node::holder_in_words;
 use redlock::{ListError, ListedLock, Listing};
 use serde_json::{Value, json};
 
@@ -35,7 +36,8 @@ fn lines(listing: &Listing) -> Vec<String> {
     let held = listing.locks.iter().map(|lock| {
         let name = output::name(&lock.name);
         let left = output::shown(lock.remaining);
-        format!("{name}: held by {}; lease ends in {left}", lock.owner)
+        let holder = holder_in_words(&lock.owner);
+        format!("{name}: held by {holder}; lease ends in {left}")
     });
     let unknown = listing.unknown.iter();
     let unknown = unknown.map(|name| format!("{}: unknown", output::name(name)));

@@ -117,7 +117,7 @@ async fn a_ttl_above_max_ttl_is_rejected_on_acquire_and_on_extend() {
     assert!(
         error
             .to_string()
-            .contains("at most 4s is allowed; `Builder::max_ttl` raises this"),
+            .contains("at most 4s is allowed; a lock is renewed while its guard lives"),
         "{error}"
     );
     let guard = redlock.try_lock("order:42").ttl(4 * SECOND).await.unwrap();

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use redlock::LossReason;
 use testkit::{PATIENCE, RedisServer};
 
+use crate::support::cli::{output, redlock, stderr, stdout};
 use crate::support::{
     LONG_TTL, SECOND, command, connected, extended_on, lock_keys, long_lived, millis, renewed,
 };
@@ -36,8 +37,19 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
     );
     let refused = one.try_lock("catalog").await.unwrap_err();
     assert!(
-        refused.to_string().contains("held by redlock:shared"),
+        refused.to_string().contains("held by readers;"),
         "{refused}"
+    );
+    let state = one.inspect("catalog").await.state();
+    assert_eq!(state.to_string(), "held by readers");
+    assert_eq!(state.owner(), Some("redlock:shared"));
+    let listed = stdout(&output(redlock(&servers, &["list"])).await);
+    assert!(listed.starts_with("catalog: held by readers;"), "{listed}");
+    let line = ["run", "catalog", "--wait", "1500ms", "--", "true"];
+    let said = stderr(&output(redlock(&servers, &line)).await);
+    assert!(
+        said.contains("waiting for `catalog`, held by readers\n"),
+        "{said}"
     );
     // This is how Redlock clients in other languages set their locks.
     for server in &servers {

@@ -4,7 +4,7 @@ use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use redlock::node::{hint_for_tests, join_failures};
+use redlock::node::{hint_for_tests, holder_in_words, join_failures};
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use serde_json::json;
 use tokio::time::sleep;
@@ -161,7 +161,9 @@ async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String
         };
         return Err(Failure::data(&names.join(", ")).with("held", json!(held)));
     }
-    let holders: Option<Vec<_>> = inspections.iter().map(Inspection::holder).collect();
+    let in_words =
+        |inspection: &Inspection| Some(holder_in_words(&inspection.holder()?).to_owned());
+    let holders: Option<Vec<_>> = inspections.iter().map(in_words).collect();
     Ok(holders.map(|holders| holders.join(", ")))
 }
 

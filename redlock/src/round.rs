@@ -199,21 +199,18 @@ impl Verdict {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let data = NodeError::new(Cause::WrongType, "the key never expires, so it is no lease");
         let has_waited = self.tally.outcome() == Outcome::Pending || self.has_some_data();
-        let failure = |(name, response): (&str, &Option<Response>)| match response {
-            Some(Ok(Reply::NotHeld)) => Some(NodeFailure::new(name, &lost)),
+        let error_of = |node: usize| match &self.responses[node] {
+            Some(Ok(Reply::NotHeld)) => Some(lost.clone()),
             Some(Ok(Reply::Held {
                 remaining: None, ..
-            })) => Some(NodeFailure::new(name, &data)),
+            })) => Some(data.clone()),
             Some(Ok(_)) => None,
-            Some(Err(error)) => Some(NodeFailure::new(name, error)),
+            Some(Err(error)) => Some(nodes.status(node).explain(error.clone())),
             None if !has_waited => None,
-            None => Some(NodeFailure::new(name, &nodes.timeout_error(self.limit))),
+            None => Some(nodes.status(node).explain(nodes.timeout_error(self.limit))),
         };
-        nodes
-            .names()
-            .zip(&self.responses)
-            .filter_map(failure)
-            .collect()
+        let failure = |(node, name)| Some(NodeFailure::new(name, &error_of(node)?));
+        nodes.names().enumerate().filter_map(failure).collect()
     }
 
     /// Each node's name and reply. A node without a response has failed.

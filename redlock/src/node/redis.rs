@@ -382,7 +382,7 @@ impl Node for RedisNode {
     fn status(&self) -> NodeStatus {
         let warnings = self.url_warning.clone();
         #[cfg(feature = "cluster")]
-        let warnings = warnings.or_else(|| self.cluster.as_ref()?.warnings());
+        let warnings = warnings.or_else(|| Some(self.cluster.as_ref()?.warnings()));
         #[cfg(feature = "sentinel")]
         let warnings = warnings.or_else(|| self.sentinels.as_ref()?.warnings());
         NodeStatus {

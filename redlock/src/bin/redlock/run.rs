@@ -122,6 +122,7 @@ async fn lock_and_run(
         // the present holder may still create the program.
         child::check(&options.command)?;
     }
+    let mut printed_warnings = Vec::new();
     let acquired = tokio::select! {
         biased;
         // Cancel the acquisition if a signal arrives. That is safe, because a dropped attempt
@@ -130,12 +131,13 @@ async fn lock_and_run(
         acquired = acquire(&redlock, &target, options, output) => {
             acquired.map(|guard| guard.map_or(Start::Skipped, Start::Locked))
         }
+        never = warn_of_other_holders(&redlock, &mut printed_warnings, output) => match never {},
     };
     let was_held = matches!(acquired, Ok(Start::Locked(_)));
     let result = match acquired {
         Ok(Start::Locked(guard)) => tokio::select! {
             biased;
-            never = warn_of_other_holders(&redlock, output) => match never {},
+            never = warn_of_other_holders(&redlock, &mut printed_warnings, output) => match never {},
             result = run_job(guard, &target, options, signals, output) => result,
         },
         Ok(Start::Skipped) => {
@@ -164,14 +166,17 @@ async fn lock_and_run(
 }
 
 /// Warns whenever a node's Sentinels or its cluster give a new reason to fear a second holder.
-async fn warn_of_other_holders(redlock: &Redlock, output: Output) -> Infallible {
-    let mut earlier = Vec::new();
+async fn warn_of_other_holders(
+    redlock: &Redlock,
+    printed: &mut Vec<String>,
+    output: Output,
+) -> Infallible {
     loop {
         let warnings = redlock.exclusion_warnings();
-        for warning in warnings.iter().filter(|it| !earlier.contains(*it)) {
+        for warning in warnings.iter().filter(|it| !printed.contains(*it)) {
             output.warn(warning);
         }
-        earlier = warnings;
+        *printed = warnings;
         sleep(WARNINGS).await;
     }
 }

@@ -8,6 +8,7 @@ mod host;
 mod hosts;
 mod identity;
 mod slots;
+mod warnings;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -51,6 +52,7 @@ const ANNOUNCE: &str = "if the server works, the cluster may announce an address
 
 /// The connections to a cluster.
 struct Router {
+    cluster: Arc<Cluster>,
     dialer: Arc<Dialer>,
     hosts: Hosts,
     /// The server that has told the slots first. It gets the commands that have no shard.
@@ -80,6 +82,7 @@ pub(super) async fn connect(
     let began = Instant::now();
     let (hosts, Entry { home, slots }) = cluster.find(&dialer, progress).await?;
     let router = Arc::new(Router {
+        cluster,
         dialer,
         hosts,
         home,
@@ -90,19 +93,19 @@ pub(super) async fn connect(
     let for_upkeep = Arc::clone(&router);
     Ok(RedisSession::routed(
         move |command| Box::pin(Arc::clone(&router).send(command)),
-        |is_sharded| for_upkeep.keep_up(cluster, is_sharded),
+        |is_sharded| for_upkeep.keep_up(is_sharded),
     ))
 }
 
 impl Router {
     /// Keeps the known ids fresh, even while no call fails.
-    async fn keep_up(self: Arc<Self>, cluster: Arc<Cluster>, is_sharded: Arc<AtomicBool>) {
+    async fn keep_up(self: Arc<Self>, is_sharded: Arc<AtomicBool>) {
         loop {
             is_sharded.store(self.primaries().len() > 1, Ordering::Relaxed);
             sleep(REFRESH).await;
             // Only a connection that is in use lives this long. A spare one that has found another
             // cluster may have been discarded, because the known cluster was back in time.
-            cluster.stay_with(self.hosts.identity());
+            self.cluster.stay_with(self.hosts.identity(), &self.dialer);
             // Keep the slots, which work. The server that responds may be out of date.
             self.fetch_slots(Some(&self.home)).await;
         }
@@ -139,7 +142,7 @@ impl Router {
                 Err(failure) => failures.push(failure),
             }
         }
-        Err(with_advice(combined(&failures)))
+        Err(self.with_advice(combined(&failures)))
     }
 
     async fn send(self: Arc<Self>, command: Cmd) -> Result<Value, CallError> {
@@ -209,7 +212,7 @@ impl Router {
     async fn ask(&self, host: &Host, command: &Cmd) -> Attempt {
         let unreachable = |error| {
             let failure = Failure::new("primary", host.info(), error);
-            with_advice(combined(&[failure]))
+            self.with_advice(combined(&[failure]))
         };
         match host
             .connection_within(SLOW_PRIMARY.max(self.dialer.node_timeout()))
@@ -273,18 +276,20 @@ impl Router {
         let primaries = self.slots.lock().primaries();
         primaries.iter().map(|it| self.hosts.at(it)).collect()
     }
+
+    /// Suggests why a primary cannot be reached, unless the cluster seems to have been replaced.
+    /// Lock errors then give that reason instead.
+    fn with_advice(&self, error: NodeError) -> NodeError {
+        if *error.cause() == Cause::Refused && !self.cluster.warnings.has_foreign_host() {
+            error.with_advice(ANNOUNCE)
+        } else {
+            error
+        }
+    }
 }
 
 /// Returns the server to which `sender` redirects with `MOVED`.
 fn redirection(moved: &RedisError, sender: &Host) -> Option<Address> {
     let (host, port) = moved.redirect_node()?.0.rsplit_once(':')?;
     slots::announced(host, port.parse().ok()?, &sender.address())
-}
-
-fn with_advice(error: NodeError) -> NodeError {
-    if *error.cause() == Cause::Refused {
-        error.with_advice(ANNOUNCE)
-    } else {
-        error
-    }
 }

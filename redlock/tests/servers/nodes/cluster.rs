@@ -3,6 +3,7 @@
 mod addresses;
 mod errors;
 mod maintenance;
+mod replaced;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;

@@ -1,6 +1,8 @@
 //! Finds the client's cluster for a new connection, beginning with the hosts of the URL.
 
-use std::sync::{Arc, OnceLock};
+mod host_check;
+
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -9,36 +11,35 @@ use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
+use self::host_check::HostCheck;
 use super::host::Host;
 use super::hosts::Hosts;
 use super::identity::{self, Identity};
 use super::slots::Slots;
-use crate::background;
+use super::warnings::Warnings;
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::node::Warning;
 use crate::node::connection::Progress;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::{Failure, combined};
 use crate::node::redis::patience::{Patience, TICK};
 use crate::node::redis::url::cluster::ClusterUrl;
-use crate::node::{Warning, WarningKind};
 
 /// How long the other hosts may take to tell the slots, after one host has rejected the client for
 /// good.
 const OTHER_HOSTS: Duration = Duration::from_secs(1);
 
-const UNDECIDED: &str = "a host of the URL belongs to another cluster, and the known servers do not \
-    respond; if the cluster was replaced, restart this client";
-
-const CLUSTER_REPLACED: &str = "the known servers of the cluster were gone, and the URL \
-    leads to another cluster, so locks go there now; it does not know the locks of the former one";
+const UNDECIDED: &str =
+    "a host of the URL belongs to another cluster, and the known servers do not respond";
 
 /// The cluster of one node. It outlives the node's connections.
 pub(in crate::node::redis) struct Cluster {
     url: ClusterUrl,
     identity: Mutex<Arc<Identity>>,
-    /// Set when the client first moves to another cluster.
-    warnings: OnceLock<Arc<[Warning]>>,
+    /// Belongs to the cluster that the client has used or looked for last.
+    host_check: Mutex<Option<HostCheck>>,
+    pub(super) warnings: Arc<Warnings>,
 }
 
 /// The first response of a cluster.
@@ -51,19 +52,21 @@ pub(super) struct Entry {
 impl Cluster {
     pub(in crate::node::redis) fn new(url: ClusterUrl) -> Self {
         Self {
-            url,
             identity: Mutex::default(),
-            warnings: OnceLock::new(),
+            host_check: Mutex::new(None),
+            warnings: Arc::new(Warnings::new(url.name.clone())),
+            url,
         }
     }
 
-    pub(in crate::node::redis) fn warnings(&self) -> Option<Arc<[Warning]>> {
-        self.warnings.get().cloned()
+    pub(in crate::node::redis) fn warnings(&self) -> Arc<[Warning]> {
+        self.warnings.current()
     }
 
     /// Makes later connections look for the cluster with this `identity`.
-    pub(super) fn stay_with(&self, identity: Arc<Identity>) {
-        *self.identity.lock() = identity;
+    pub(super) fn stay_with(&self, identity: Arc<Identity>, dialer: &Arc<Dialer>) {
+        *self.identity.lock() = Arc::clone(&identity);
+        self.check_hosts_against(identity, dialer);
     }
 
     /// Asks for the slots over new connections. Stays with the known cluster, unless none of its
@@ -74,29 +77,40 @@ impl Cluster {
         progress: &Progress,
     ) -> Result<(Hosts, Entry), NodeError> {
         let hosts_of = |identity| Hosts::new(&self.url.seeds, Arc::clone(dialer), identity);
-        let identity = Arc::clone(&self.identity.lock());
-        let hosts = hosts_of(Arc::clone(&identity));
+        let hosts = hosts_of(Arc::clone(&self.identity.lock()));
+        self.check_hosts_against(hosts.identity(), dialer);
         match ask_seeds(hosts.seeds()).await {
             Err(error) if identity::is_foreign(&error) => {}
             outcome => return Ok((hosts, outcome?)),
         }
         progress.explain(UNDECIDED.to_owned());
-        let known = tokio::select! {
-            biased;
-            entry = ask_until_one_passes(hosts.with_seeds(&identity.members())) => entry,
-            () = until_gone(&identity, hosts.seeds()) => None,
-        };
-        if let Some(entry) = known {
+        if let Some(entry) = find_known_server(&hosts).await {
             return Ok((hosts, entry));
         }
         // The former connections keep the former identity, so they never mix the two clusters.
         let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
-        self.warnings
-            .get_or_init(|| [Warning::new(WarningKind::SecondHolder, CLUSTER_REPLACED)].into());
-        let node = self.url.name.clone();
-        background::log(move || tracing::warn!(%node, "{CLUSTER_REPLACED}"));
+        self.check_hosts_against(hosts.identity(), dialer);
+        self.warnings.moved();
         Ok((hosts, entry))
+    }
+
+    /// Warns from now on if a host of the URL does not belong to the cluster with this `identity`.
+    fn check_hosts_against(&self, identity: Arc<Identity>, dialer: &Arc<Dialer>) {
+        let mut check = self.host_check.lock();
+        if !check.as_ref().is_some_and(|check| check.is_for(&identity)) {
+            *check = Some(HostCheck::start(self, identity, Arc::clone(dialer)));
+        }
+    }
+}
+
+/// Returns the first response of the known cluster, or `None` once its servers count as gone.
+async fn find_known_server(hosts: &Hosts) -> Option<Entry> {
+    let identity = hosts.identity();
+    tokio::select! {
+        biased;
+        entry = ask_until_one_passes(hosts.with_seeds(&identity.members())) => entry,
+        () = until_gone(&identity, hosts.seeds()) => None,
     }
 }
 

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use super::slots::Slots;
 use crate::clock::{Clock, Moment};
@@ -16,9 +17,13 @@ const FOREIGN: &str = "it lists none of the primaries that this client knows, so
 
 /// The servers of one cluster, by the last answer that has passed. The first answer always passes.
 #[derive(Default)]
-pub(super) struct Identity(Mutex<Known>);
+pub(super) struct Identity {
+    known: Mutex<Known>,
+    /// Notified whenever an answer comes from another cluster.
+    foreign_answers: Notify,
+}
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Known {
     ids: HashSet<String>,
     members: Vec<Address>,
@@ -26,15 +31,29 @@ struct Known {
 }
 
 impl Identity {
+    /// Waits until an answer has come from another cluster since the last call.
+    pub(super) async fn foreign_answer(&self) {
+        self.foreign_answers.notified().await;
+    }
+
+    /// Returns a copy whose checks have no effect on the client.
+    pub(super) fn snapshot(&self) -> Self {
+        Self {
+            known: Mutex::new(self.known.lock().clone()),
+            foreign_answers: Notify::new(),
+        }
+    }
+
     /// Fails if `slots` belong to another cluster. Otherwise remembers their servers.
     pub(super) fn check(&self, slots: &Slots) -> Result<(), NodeError> {
-        let mut known = self.0.lock();
+        let mut known = self.known.lock();
         let ids = slots.ids();
         if !ids.primaries.is_empty() {
             // Replicas prove nothing, because a server that was reset and has joined another
             // cluster keeps its id.
             let is_known = ids.primaries.iter().any(|id| known.ids.contains(id));
             if !is_known && !known.ids.is_empty() && !planted("any-cluster-trusted") {
+                self.foreign_answers.notify_one();
                 let error = NodeError::unsent(Cause::NotReady, FOREIGN);
                 return Err(error.with_kind(FailureKind::ForeignCluster));
             }
@@ -46,12 +65,12 @@ impl Identity {
     }
 
     pub(super) fn members(&self) -> Vec<Address> {
-        self.0.lock().members.clone()
+        self.known.lock().members.clone()
     }
 
     /// When an answer last passed.
     pub(super) fn seen_at(&self) -> Option<Moment> {
-        self.0.lock().seen_at
+        self.known.lock().seen_at
     }
 }
 

@@ -9,13 +9,13 @@ use super::NAMES;
 use crate::support::topologies::until_replication_shows;
 use crate::support::{SECOND, command, commands_run, logs, millis, unguarded};
 
-fn url_at(hosts: &[std::net::SocketAddr]) -> String {
+pub(super) fn url_at(hosts: &[std::net::SocketAddr]) -> String {
     let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
     format!("redis+cluster://{}", hosts.join(","))
 }
 
 /// Returns a manager that has used every shard, and is idle now.
-async fn idle_client(url: &str) -> Redlock {
+pub(super) async fn idle_client(url: &str) -> Redlock {
     let builder = unguarded().nodes([url]).node_timeout(2 * SECOND);
     let redlock = builder.wait(60 * SECOND).build().unwrap();
     for name in NAMES {
@@ -25,7 +25,7 @@ async fn idle_client(url: &str) -> Redlock {
 }
 
 /// Adds a replica to the first shard, and returns it when the shard lists it in `CLUSTER SLOTS`.
-async fn listed_replica(cluster: &mut RedisCluster) -> RedisServer {
+pub(super) async fn listed_replica(cluster: &mut RedisCluster) -> RedisServer {
     let replica = cluster.add_replica(0).await.unwrap();
     // A replica is listed only after it has received a write.
     command(&cluster.shards()[0], &["SET", "{b}:data", ""]).await;
@@ -52,7 +52,7 @@ async fn until_asked_for_slots(server: &RedisServer) {
     eventually(async || asked().await > before).await;
 }
 
-async fn assert_unused(foreign: &RedisServer) {
+pub(super) async fn assert_unused(foreign: &RedisServer) {
     assert_eq!(foreign.keys("*").await, [""; 0]);
 }
 
@@ -143,6 +143,8 @@ async fn a_cluster_that_is_replaced_behind_the_url_is_used_with_a_warning() {
         let is_warning = |(_, line): &(_, String)| line.contains("leads to another cluster");
         eventually(async || logs::about(&url).iter().any(is_warning)).await;
         assert_eq!(redlock.exclusion_warnings().len(), 1, "`run` prints it too");
+        let stays = |(_, line): &(_, String)| line.contains("stays with");
+        assert!(!logs::about(&url).iter().any(stays));
     }
 }
 

@@ -1,0 +1,95 @@
+//! Notices that a host of the URL leads to another cluster while the client stays with its own.
+//!
+//! The check only warns. It has connections of its own and a copy of the identity, so it has no
+//! effect on where the client locks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::task::AbortHandle;
+use tokio::time::{sleep, timeout};
+
+use super::{Cluster, find_known_server};
+use crate::background;
+use crate::clock::Clock;
+use crate::node::redis::dial::Dialer;
+use crate::node::redis::hosts::Address;
+use crate::node::redis::whole_cluster::host::Host;
+use crate::node::redis::whole_cluster::hosts::Hosts;
+use crate::node::redis::whole_cluster::identity::{self, Identity};
+
+/// How long after an answer from another cluster the hosts are checked. A former primary that has
+/// just woken up or restarted looks like another cluster until it hears of the failover.
+const CHECK_DELAY: Duration = Duration::from_secs(1);
+/// How often the check is repeated while it finds another cluster.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a check waits for a host that is silent, if no other host belongs to another cluster.
+const HOST_TIMEOUT: Duration = Duration::from_secs(4);
+/// A client that has not moved within this time counts as staying. A move takes about a second.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The task that checks the hosts of the URL whenever a server has failed the check of one
+/// identity. It ends when this value is dropped.
+pub(super) struct HostCheck {
+    identity: Arc<Identity>,
+    task: Option<AbortHandle>,
+}
+
+impl HostCheck {
+    pub(super) fn start(cluster: &Cluster, identity: Arc<Identity>, dialer: Arc<Dialer>) -> Self {
+        let seeds = cluster.url.seeds.clone();
+        let warnings = Arc::clone(&cluster.warnings);
+        let watched = Arc::clone(&identity);
+        warnings.set_foreign_host(None);
+        let checking = async move {
+            loop {
+                if warnings.has_foreign_host() {
+                    sleep(CHECK_INTERVAL).await;
+                } else {
+                    watched.foreign_answer().await;
+                    sleep(CHECK_DELAY).await;
+                }
+                let hosts = Hosts::new(&seeds, Arc::clone(&dialer), Arc::new(watched.snapshot()));
+                warnings.set_foreign_host(ignored_host(&hosts).await.as_ref());
+            }
+        };
+        let task = background::spawn(Clock::System, checking);
+        Self { identity, task }
+    }
+
+    pub(super) fn is_for(&self, identity: &Arc<Identity>) -> bool {
+        Arc::ptr_eq(&self.identity, identity)
+    }
+}
+
+impl Drop for HostCheck {
+    fn drop(&mut self) {
+        if let Some(task) = &self.task {
+            task.abort();
+        }
+    }
+}
+
+/// Returns a host of the URL that belongs to another cluster, unless the client would move there.
+async fn ignored_host(hosts: &Hosts) -> Option<Address> {
+    let foreign = timeout(HOST_TIMEOUT, first_foreign(hosts.seeds()))
+        .await
+        .ok()??;
+    let known = timeout(MOVE_TIMEOUT, find_known_server(hosts)).await;
+    let would_move = matches!(known, Ok(None));
+    (!would_move).then_some(foreign)
+}
+
+/// Returns the first of `seeds` that turns out to belong to another cluster.
+async fn first_foreign(seeds: &[Arc<Host>]) -> Option<Address> {
+    let ask = |number: usize| async move { (number, seeds[number].slots().await) };
+    let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
+    while let Some((number, answer)) = asking.next().await {
+        if answer.is_err_and(|error| identity::is_foreign(&error)) {
+            return Some(seeds[number].address());
+        }
+    }
+    None
+}

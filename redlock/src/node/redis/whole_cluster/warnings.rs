@@ -1,0 +1,74 @@
+//! Tells people that a client has moved to another cluster, or that it stays with its cluster
+//! although its URL leads to another one.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::background;
+use crate::node::redis::hosts::Address;
+use crate::node::{Warning, WarningKind};
+
+const MOVED: &str = "the known servers of the cluster were gone, and the URL leads to another \
+    cluster, so locks go there now; it does not know the locks of the former one";
+
+/// The warnings of one node.
+pub(super) struct Warnings {
+    node: String,
+    current: Mutex<Arc<[Warning]>>,
+}
+
+impl Warnings {
+    pub(super) fn new(node: String) -> Self {
+        let current = Mutex::default();
+        Self { node, current }
+    }
+
+    pub(super) fn current(&self) -> Arc<[Warning]> {
+        Arc::clone(&self.current.lock())
+    }
+
+    pub(super) fn has_foreign_host(&self) -> bool {
+        let warnings = self.current();
+        warnings
+            .iter()
+            .any(|warning| warning.kind == WarningKind::ForeignHost)
+    }
+
+    /// Notes that the client has moved to the cluster of its URL. The warning stays.
+    pub(super) fn moved(&self) {
+        *self.current.lock() = [Warning::new(WarningKind::SecondHolder, MOVED)].into();
+        self.log(MOVED.to_owned());
+    }
+
+    /// Notes which `host` of the URL belongs to another cluster, or that none does. The warning is
+    /// logged when it begins.
+    pub(super) fn set_foreign_host(&self, host: Option<&Address>) {
+        if self.has_foreign_host() == host.is_some() {
+            return;
+        }
+        let mut current = self.current.lock();
+        let mut warnings = current.to_vec();
+        warnings.retain(|warning| warning.kind != WarningKind::ForeignHost);
+        if let Some(host) = host {
+            let text = foreign_host(host);
+            self.log(text.clone());
+            warnings.push(Warning::new(WarningKind::ForeignHost, text));
+        }
+        *current = warnings.into();
+    }
+
+    fn log(&self, text: String) {
+        let node = self.node.clone();
+        background::log(move || tracing::warn!(%node, "{text}"));
+    }
+}
+
+fn foreign_host(host: &Address) -> String {
+    format!(
+        "the URL's host {host} leads to another cluster, but this client stays with its old one, \
+         so a new process can take the same locks in the other cluster. If the cluster was \
+         replaced, stop all of the old servers or restart this client. Otherwise remove that host \
+         from the URL"
+    )
+}

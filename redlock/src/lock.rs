@@ -140,16 +140,21 @@ impl LockRequest {
     /// restart without their data. If `time` is longer than `max_ttl`, [`Guard::release`] tries to
     /// copy the key to any reachable nodes that lack it.
     ///
+    /// For such a job, wait for less time than you hold the lock. Avoid `try_lock`, because every
+    /// host would give up if the nodes stalled for a moment.
+    ///
     /// ```
-    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
     /// use std::time::Duration;
     ///
-    /// let guard = redlock.try_lock("report:2026-12-17").hold_at_least(Duration::from_secs(3600)).await?;
+    /// let (wait, hold) = (Duration::from_secs(30), Duration::from_secs(600));
+    /// let guard = redlock.lock("report").wait(wait).hold_at_least(hold).await?;
     /// guard.release().await?;
     ///
-    /// // Another host, a minute later.
-    /// let error = redlock.try_lock("report:2026-12-17").await.unwrap_err();
+    /// // Another host starts the job a little later, and skips it.
+    /// let error = redlock.lock("report").wait(wait).hold_at_least(hold).await.unwrap_err();
     /// assert!(error.is_contended());
     /// # Ok(()) }
     /// ```

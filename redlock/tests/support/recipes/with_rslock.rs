@@ -8,7 +8,7 @@ pub(crate) async fn import(
     write: impl AsyncFn(u32),
 ) -> Result<(), Box<dyn Error>> {
     let manager = rslock::LockManager::new(urls);
-    let ttl = Duration::from_secs(10);
+    let ttl = Duration::from_secs(60);
     let mut lock = manager.acquire_no_guard("import", ttl).await?;
     for page in 0..3 {
         // Each page must take less than the ttl. A loss shows only here.

@@ -310,18 +310,28 @@ impl Session for RedisSession {
     }
 
     fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Value> {
-        let channels: Vec<_> = keys.iter().map(|key| format!("{CHANNEL}{key}")).collect();
+        // NOTE: send one command for each channel. A server confirms each channel separately, and
+        // before 1.8.0, the redis crate takes the surplus confirmations for the responses to the
+        // next calls. Every later call would then get the response to an earlier one.
+        let name = if is_wanted {
+            "SUBSCRIBE"
+        } else {
+            "UNSUBSCRIBE"
+        };
+        let mut commands = redis::pipe();
+        for key in keys {
+            commands.cmd(name).arg(format!("{CHANNEL}{key}"));
+        }
         let connection = self.subscriber.clone();
         Box::pin(unconstrained(async move {
             let Some(mut connection) = connection else {
                 return Ok(Value::Nil);
             };
-            let changed = match is_wanted {
-                true => connection.subscribe(&channels).await,
-                false => connection.unsubscribe(&channels).await,
-            };
-            changed
-                .map(|()| Value::Nil)
+            let responses = connection
+                .req_packed_commands(&commands, 0, commands.len())
+                .await;
+            responses
+                .and_then(|responses| Value::Array(responses).extract_error())
                 .map_err(|error| errors::call_error(&error, false))
         }))
     }

@@ -65,6 +65,41 @@ async fn the_client_unsubscribes_from_release_notices_when_its_last_waiter_leave
 }
 
 /// A node that refused has nothing to release. A node that has not answered yet may get a release.
+/// A server confirms each channel of a subscription separately. If the client took a surplus
+/// confirmation for the response to its next call, each later call would get the response to an
+/// earlier one, such as a grant.
+#[tokio::test]
+async fn waiting_for_several_names_does_not_shift_the_responses_to_other_requests() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let (holder, waiter) = (connected(&servers).await, connected(&servers).await);
+    let names: Vec<_> = (0..50).map(|number| format!("sku:{number}")).collect();
+    let _held = holder.lock(&names).await.unwrap();
+    let _taken = holder.lock("taken").await.unwrap();
+    let waits = async {
+        for _ in 0..20 {
+            let error = waiter.lock(&names).wait(millis(20)).await.unwrap_err();
+            assert!(!error.to_string().contains("unexpected"), "{error}");
+        }
+    };
+    let others = async {
+        loop {
+            waiter
+                .try_lock("free")
+                .await
+                .unwrap()
+                .release()
+                .await
+                .unwrap();
+            let error = waiter.try_lock("taken").await.unwrap_err();
+            assert!(error.is_contended(), "{error}");
+        }
+    };
+    tokio::select! {
+        () = waits => {}
+        () = others => {}
+    }
+}
+
 #[tokio::test]
 async fn a_contended_attempt_sends_no_release_to_the_nodes_that_rejected_it() {
     const ATTEMPTS: u64 = 50;

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        check: [features, oldest-rust, advisories, beside]
+        check: [features, oldest-rust, oldest-dependencies, advisories, beside]
     runs-on: ubuntu-24.04
     container:
       image: rust:1-bookworm

@@ -118,7 +118,7 @@ fn list() -> anyhow::Result<Vec<Api>> {
             format!("cannot read {name}.json: `rustdoc-types` must match the version of Rust")
         })?;
         let metrics = metrics::lines(&root().join(name).join("docs"))?;
-        let others = &metrics | &manifest::lines(&root(), name)?;
+        let others = &metrics | &manifest::lines(name)?;
         Ok(Api {
             name,
             documented: &listing::documented(&docs)? | &others,

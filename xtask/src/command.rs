@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
+use serde_json::Value;
 
 /// Prints the next step, and the seconds since the start.
 pub(crate) fn announce(step: &str) {
@@ -62,6 +63,34 @@ pub(crate) fn run_quietly(command: &mut Command) -> anyhow::Result<()> {
         bail!("`{program}` failed ({})", output.status);
     }
     Ok(())
+}
+
+/// Runs a command, and returns what it prints.
+///
+/// # Errors
+///
+/// If it cannot be started, or fails.
+pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
+    let line = line(command);
+    let output = command.stderr(Stdio::inherit()).output();
+    let output = output.with_context(|| format!("cannot start `{line}`"))?;
+    if !output.status.success() {
+        bail!("`{line}` failed ({})", output.status);
+    }
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// Returns what `cargo metadata` says about the workspace's package `name`.
+///
+/// # Errors
+///
+/// If cargo fails, or there is no such package.
+pub(crate) fn package(name: &str) -> anyhow::Result<Value> {
+    let metadata = output(&mut cargo(&["metadata", "--no-deps", "--format-version=1"]))?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
+    let mut packages = metadata["packages"].as_array().into_iter().flatten();
+    let package = packages.find(|package| package["name"] == name).cloned();
+    package.with_context(|| format!("there is no package {name}"))
 }
 
 /// Runs an installation and a build at the same time, because installations mostly wait for the

@@ -11,6 +11,7 @@ mod imports;
 mod layers;
 mod lint;
 mod needs;
+mod oldest_dependencies;
 mod oldest_redis;
 mod prerelease;
 mod python;

@@ -8,7 +8,7 @@ use clap::ValueEnum;
 
 use crate::command::{announce, cargo, root, run, succeeds};
 use crate::shared_servers::{Kind, SharedServers};
-use crate::{containers, features, python, release, suites};
+use crate::{containers, features, oldest_dependencies, python, release, suites};
 
 /// The oldest version of Rust that `redlock` supports.
 const OLDEST_RUST: &str = "1.88";
@@ -26,10 +26,13 @@ pub(crate) struct Options {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Check {
-    /// Clippy on each crate alone, and on each feature alone.
+    /// Clippy on each crate alone, and on each feature alone, and the documentation as users get
+    /// it.
     Features,
     /// `redlock` builds with the oldest Rust that it supports.
     OldestRust,
+    /// The tests of `redlock` with the oldest dependencies that it allows.
+    OldestDependencies,
     /// No dependency has a security advisory.
     Advisories,
     /// Each release works beside the present version.
@@ -91,6 +94,7 @@ impl Check {
         match self {
             Self::Features => features::check().into(),
             Self::OldestRust => build_with_oldest_rust(),
+            Self::OldestDependencies => oldest_dependencies::check().into(),
             Self::Advisories => check_advisories(),
             Self::Beside => release::run_beside(&release::Beside::default()).into(),
             Self::OldestMysql => test_store_on("mysql:8.0"),

@@ -259,7 +259,7 @@ fn code(status: ExitStatus) -> ExitCode {
     )
 }
 
-fn runner(profile: &str) -> Command {
+pub(crate) fn runner(profile: &str) -> Command {
     let mut command = cargo(&["nextest", "run", "--all-features"]);
     command.args(["--profile", profile]);
     wait_together(&mut command);

@@ -17,10 +17,10 @@ fn crates(features: &str) -> Vec<String> {
 
 #[test]
 fn the_crates_for_clusters_and_tls_come_only_with_their_features() {
-    let optional = ["crc16", "futures-channel", "ring", "rustls"];
+    let optional = ["crc16", "ring", "rustls"];
     for (features, expected) in [
         ("", &[][..]),
-        ("cluster", &["crc16", "futures-channel"]),
+        ("cluster", &["crc16"]),
         ("sentinel,tls-no-provider", &["rustls"]),
         ("tls", &["ring", "rustls"]),
     ] {

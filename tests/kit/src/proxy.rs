@@ -10,6 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{LazyLock, mpsc};
 use std::time::Duration;
 
+use redis::io::tcp::socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
@@ -213,7 +214,7 @@ async fn carry(
     let mut control = orders.clone();
     tokio::select! {
         _ = orders.wait_for(|order| order.mode_for(source) != Mode::BlackHole) => {}
-        () = was_reset(&mut control) => return client.set_zero_linger(),
+        () = was_reset(&mut control) => return reset_on_close(&client),
     }
     let upstream = orders.borrow().upstream;
     let mut server = TcpStream::connect(upstream).await?;
@@ -234,9 +235,14 @@ async fn carry(
         } => done.map(drop),
     };
     if carried.is_err() {
-        // Without lingering, closing the socket sends a reset.
-        client.set_zero_linger()?;
-        server.set_zero_linger()?;
+        reset_on_close(&client)?;
+        reset_on_close(&server)?;
     }
     carried
+}
+
+/// Turns lingering off, so that closing the socket sends a reset. Tokio's own method is newer than
+/// the oldest tokio that `redlock` is tested with.
+fn reset_on_close(stream: &TcpStream) -> io::Result<()> {
+    SockRef::from(stream).set_linger(Some(Duration::ZERO))
 }

@@ -1,12 +1,10 @@
 //! What a program relies on in a crate's manifest: features, and the crates whose types it shares.
 
-use std::path::Path;
-
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use serde_json::Value;
 
 use super::Lines;
-use crate::command::cargo;
+use crate::command::package;
 
 /// Crates whose types or globals a program shares with ours. It needs the same major version.
 const PUBLIC: [&str; 7] = [
@@ -16,15 +14,9 @@ const PUBLIC: [&str; 7] = [
 /// Features that are only for our tests.
 const FOR_TESTS: [&str; 2] = ["failpoints", "server-tests"];
 
-/// The lines of the crate `name` in the workspace `source`.
-pub(super) fn lines(source: &Path, name: &str) -> anyhow::Result<Lines> {
-    let mut metadata = cargo(&["metadata", "--no-deps", "--format-version=1"]);
-    let output = metadata.current_dir(source).output()?;
-    ensure!(output.status.success(), "`cargo metadata` failed");
-    let metadata: Value = serde_json::from_slice(&output.stdout)?;
-    let package = list(&metadata["packages"]).find(|package| package["name"] == name);
-    let package = package.with_context(|| format!("there is no package {name}"))?;
-
+/// The lines of the crate `name`.
+pub(super) fn lines(name: &str) -> anyhow::Result<Lines> {
+    let package = package(name)?;
     let mut lines = Lines::new();
     let features = package["features"].as_object().context("features")?;
     for (feature, enabled) in features {

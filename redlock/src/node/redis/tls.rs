@@ -136,7 +136,9 @@ impl Tls {
             builder.with_root_certificates(Arc::clone(roots))
         };
         let config = match credentials.identity {
-            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
+            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
+                Arc::unwrap_or_clone(key),
+            ))),
             None => builder.with_no_client_auth(),
         };
         Ok(Some(Arc::new(config).into()))

@@ -17,7 +17,8 @@ async fn a_waiter_keeps_its_place_in_the_queue_when_its_first_attempt_fails() {
         sleep(SECOND).await;
         held.release().await.unwrap();
     };
-    let (first, second, third, ()) = tokio::join!(biased; token(), token(), token(), releasing);
+    let (first, second, third, ()) =
+        futures_util::future::join4(token(), token(), token(), releasing).await;
     assert!(first < second && second < third);
 }
 

@@ -66,7 +66,7 @@ impl Terminal {
 
     fn foreground(&self) -> Option<Pid> {
         let group = tcgetpgrp(self.device.as_ref()?).ok()?;
-        Some(Pid::from_raw(group.as_raw_pid()))
+        Some(Pid::from_raw(group.as_raw_nonzero().get()))
     }
 
     /// This works from the background too, because SIGTTOU is blocked or ignored.

@@ -189,7 +189,7 @@ impl World {
 
     async fn run(&self) -> Verdict {
         let lockers = try_join_all(["a", "b", "c"].map(|name| self.locker(name)));
-        tokio::try_join!(biased; lockers, self.writer())?;
+        futures_util::future::try_join(lockers, self.writer()).await?;
         self.server.lock().fate = Box::new(|| Fate::Runs);
         sleep(REST).await;
         let releases = std::mem::take(&mut *self.releases.lock());

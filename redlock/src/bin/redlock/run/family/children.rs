@@ -35,7 +35,7 @@ pub(crate) fn changed_children() -> Children {
                 Change::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
             }
         };
-        changes.push((Pid::from_raw(child.as_raw_pid()), change));
+        changes.push((Pid::from_raw(child.as_raw_nonzero().get()), change));
     };
     Children { changes, are_left }
 }

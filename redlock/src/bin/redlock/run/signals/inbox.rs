@@ -24,15 +24,16 @@ mod linux {
 
     use nix::sys::signal::{SigSet, Signal};
     use nix::sys::signalfd::{SfdFlags, SignalFd};
-    use tokio::net::unix::pipe::Receiver;
+    use tokio::io::Interest;
+    use tokio::net::UnixStream;
 
     use super::OF_TERMINALS;
     use crate::run::signals::Arrival;
 
     pub(in crate::run::signals) struct Inbox {
         file: SignalFd,
-        /// The same file. Safe Rust can register it with tokio only as a pipe.
-        readiness: Receiver,
+        /// The same file. Safe Rust can register it with tokio only as a socket or a pipe.
+        readiness: UnixStream,
     }
 
     impl Inbox {
@@ -40,7 +41,7 @@ mod linux {
             signals.thread_block()?;
             let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
             let file = SignalFd::with_flags(&signals, flags)?;
-            let readiness = Receiver::from_owned_fd_unchecked(file.as_fd().try_clone_to_owned()?)?;
+            let readiness = UnixStream::from_std(file.as_fd().try_clone_to_owned()?.into())?;
             Ok(Self { file, readiness })
         }
 
@@ -48,7 +49,7 @@ mod linux {
             // Wait until a signal can be read. `readable` fails only if the runtime has shut down.
             while self.readiness.readable().await.is_ok() {
                 let read = || read(&self.file).ok_or_else(|| io::ErrorKind::WouldBlock.into());
-                if let Ok(arrival) = self.readiness.try_io(read) {
+                if let Ok(arrival) = self.readiness.try_io(Interest::READABLE, read) {
                     return arrival;
                 }
             }

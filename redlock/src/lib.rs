@@ -16,7 +16,7 @@
 //! }
 //! ```
 //!
-//! # The algorithm
+//! # The algorithm and its terms
 //!
 //! To lock a *resource*, the client asks every *node* to set the resource's key to a unique value
 //! for a limited time, the *ttl* (`SET key value NX PX ttl`). Sending one request to all the nodes
@@ -37,8 +37,9 @@
 //! longer than its lease, so have your data store remember the largest token it has seen and reject
 //! smaller ones.
 //!
-//! A node that restarts may have forgotten a lease that is still valid, so it does not vote until
-//! the longest possible lease has expired (see [`RestartGuard`]). By default, this means that
+//! A node that restarts may have forgotten a lease that is still valid, so it does not *vote*, or
+//! count towards a quorum, until the longest possible lease has expired. This is the *restart
+//! guard* (see [`RestartGuard`]). By default, this means that
 //! freshly started nodes grant no locks for about 11 s. During that time, `lock` waits and
 //! `try_lock` returns an error.
 //!
@@ -71,10 +72,18 @@
 //! | `sim` | simulated nodes that run in your process |
 //! | `metrics` | counters and histograms (see the `metrics` module for their names) |
 //! | `cli` | the `redlock` command |
+//!
+//! # Pages in the repository
+//!
+//! Three more pages are in the crate's `docs` folder: `comparison.md` shows how to migrate from
+//! `rslock`, `benchmarks.md` has the measured speed and memory use, and `design.md` explains the
+//! internals.
 
 // Allow dead code unless both features are on, because real and simulated nodes each use parts that
 // the other kind does not need.
 #![cfg_attr(not(all(feature = "redis", feature = "sim")), allow(dead_code))]
+// On docs.rs, each item names the feature that it needs.
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 // Import only from the same layer or a lower one. From top to bottom, the layers are: manager,
 // lock, shared, queue, lease, round, node, error, protocol.
@@ -99,9 +108,12 @@ mod round;
 mod shared;
 
 // Include the manual's pages only under `cfg(doc)`, so that editing a page does not rebuild the
-// crate.
+// crate. The first definition of a link wins, so the definitions above each page replace its links
+// to Markdown files.
 /// What a lock promises, and why.
 ///
+/// [rivals]: crate#pages-in-the-repository
+/// [glossary]: crate#the-algorithm-and-its-terms
 /// [command]: crate::command
 /// [operating]: crate::operating
 /// [reference]: crate::reference
@@ -120,9 +132,9 @@ mod shared;
 pub mod safety {}
 
 /// How to use locks in a program.
-// Define the links before the page is included. The first definition of a link wins, so these
-// replace the page's links to Markdown files.
+///
 /// [command]: crate::command
+/// [glossary]: crate#the-algorithm-and-its-terms
 /// [operating]: crate::operating
 /// [reference]: crate::reference
 #[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]
@@ -130,6 +142,8 @@ pub mod guide {}
 
 /// How to set up and change the servers.
 ///
+/// [memory]: crate#pages-in-the-repository
+/// [glossary]: crate#the-algorithm-and-its-terms
 /// [guide]: crate::guide
 /// [reference]: crate::reference
 /// [safety]: crate::safety
@@ -152,6 +166,7 @@ pub mod command {}
 /// Options, flags and exit statuses, keys on the nodes, and metrics.
 ///
 /// [command]: crate::command
+/// [glossary]: crate#the-algorithm-and-its-terms
 /// [operating]: crate::operating#the-restart-guard
 /// [counters]: crate::operating#long-counters
 /// [floor]: crate::safety#why-a-counter-can-expire

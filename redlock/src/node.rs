@@ -51,7 +51,8 @@ pub use crate::protocol::resource::holder_in_words;
 /// has lost interest in it. Dropping a future must not withdraw a request, or the release queued
 /// behind it.
 ///
-/// An implementation must follow these rules, which you can check with [`suite::conformance`]:
+/// An implementation must follow these rules, which you can check with `node::suite::conformance`
+/// (feature `sim`):
 ///
 /// - `send` returns immediately and never blocks. The response is delivered once, through the
 ///   responder.

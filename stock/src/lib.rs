@@ -60,6 +60,8 @@
         reason = "the service and the program use the rest"
     )
 )]
+// On docs.rs, each item names the feature that it needs.
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 pub mod cache;
 // The code of the `stock` binary lives in this library. In a separate crate, it would compile most

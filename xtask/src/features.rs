@@ -1,7 +1,12 @@
 //! Checks the crates with the features that users choose. A build of the workspace unifies
 //! features, which hides a feature that a crate forgot to enable.
 
-use crate::command::{announce, cargo, run};
+use std::fs;
+
+use anyhow::ensure;
+
+use crate::command::{announce, cargo, run, target};
+use crate::rendered_docs;
 
 /// The arguments of each run of clippy, except those for [`ALONE`].
 const BUILDS: [&[&str]; 4] = [
@@ -25,7 +30,14 @@ const ALONE: [&str; 9] = [
     "cli",
 ];
 
-/// Runs clippy on each combination.
+/// Pages of the documentation, each with a feature that it must name on docs.rs.
+const BADGES: [(&str, &str); 3] = [
+    ("redlock/struct.SimNode.html", "sim"),
+    ("redlock/struct.RedisNode.html", "tls"),
+    ("stock/service/index.html", "service"),
+];
+
+/// Runs clippy on each combination, and checks the documentation as users get it.
 ///
 /// # Errors
 ///
@@ -42,6 +54,29 @@ pub(crate) fn check() -> anyhow::Result<()> {
             "--features",
             features,
         ])?;
+    }
+    check_documentation()
+}
+
+fn check_documentation() -> anyhow::Result<()> {
+    let folder = target().join("doc");
+    announce("documentation with the default features");
+    let mut doc = cargo(&["doc", "-p", "redlock", "--no-deps"]);
+    run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    rendered_docs::check(&folder, &["redlock"])?;
+
+    announce("documentation as on docs.rs");
+    let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
+    doc.env("RUSTC_BOOTSTRAP", "redlock,stock");
+    run(doc.env("RUSTDOCFLAGS", "-D warnings --cfg docsrs"))?;
+    for (page, feature) in BADGES {
+        let html = fs::read_to_string(folder.join(page))?;
+        let badges = html.split("stab portability").skip(1);
+        let mut badges = badges.filter_map(|rest| rest.split("</div>").next());
+        ensure!(
+            badges.any(|badge| badge.contains(&format!("<code>{feature}</code>"))),
+            "{page} does not say that it needs the feature `{feature}`"
+        );
     }
     Ok(())
 }
@@ -67,6 +102,15 @@ mod tests {
         "utoipa",
         "utoipa-swagger-ui",
     ];
+
+    /// `stock` calls hidden items of `redlock`, which may change in any version.
+    #[test]
+    fn stock_requires_exactly_its_own_version_of_redlock() {
+        let stock = crate::command::package("stock").unwrap();
+        let mut dependencies = stock["dependencies"].as_array().unwrap().iter();
+        let redlock = dependencies.find(|it| it["name"] == "redlock").unwrap();
+        assert_eq!(redlock["req"], concat!("=", env!("CARGO_PKG_VERSION")));
+    }
 
     /// `examples/shop` uses `stock` without its default features.
     #[test]

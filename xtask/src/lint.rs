@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
-use crate::{api, layers, needs, python, setup};
+use crate::command::{announce, cargo, install_while_building, root, run, run_quietly, target};
+use crate::{api, layers, needs, python, rendered_docs, setup};
 
 /// The scripts, and folders of scripts, that `luacheck` checks, by the rules in `.luacheckrc`.
 const LUA: &[&str] = &[
@@ -87,6 +87,7 @@ fn check_crates() -> anyhow::Result<()> {
     // build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    rendered_docs::check(&target().join("doc"), &["redlock", "stock"])?;
     announce("public API");
     api::check()
 }

@@ -17,6 +17,7 @@ mod prerelease;
 mod python;
 mod recordings;
 mod release;
+mod rendered_docs;
 mod selection;
 mod setup;
 mod shared_servers;

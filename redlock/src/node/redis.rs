@@ -86,6 +86,9 @@ use crate::rng::Rng;
 /// | `ConnectionManager` (redis feature `connection-manager`) | `ConnectionManager::new(client)` |
 /// | `bb8-redis` | `RedisConnectionManager::new(client.get_connection_info().clone())` |
 /// | `deadpool-redis` | `Config::from_connection_info(client.get_connection_info().clone())` |
+///
+/// This needs version 1 of the `redis` crate. If your pool uses an older one, share the URL
+/// instead.
 pub struct RedisNode {
     connection: Connection<RedisSession>,
     dialer: Arc<Dialer>,
@@ -115,6 +118,7 @@ impl RedisNode {
     /// Returns [`ConfigError::InvalidUrl`] if the URL is invalid or does not use TLS, and
     /// [`ConfigError::InvalidCertificate`] if a certificate or key cannot be used.
     #[cfg(feature = "tls-no-provider")]
+    #[cfg_attr(docsrs, doc(cfg(any(feature = "tls", feature = "tls-no-provider"))))]
     pub fn open_with_tls(
         url: &str,
         certificates: &redis::TlsCertificates,
@@ -238,7 +242,8 @@ impl RedisNode {
     /// The connection must route each command to the right server, as
     /// `redis::cluster_async::ClusterConnection` does, and it must not retry, so set
     /// `ClusterClientBuilder::retries(0)`. You must also turn the restart guard off, because
-    /// restarts cannot be detected.
+    /// restarts cannot be detected. Use `redis` 1.8.3 or newer, because its cluster client can
+    /// stall in older versions.
     ///
     /// The cluster rejects a lock on several names unless they share a hash tag. It also rejects a
     /// name with a stray brace, such as `a}b` or `{}x`, because its counter would land in a

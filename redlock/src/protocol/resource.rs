@@ -349,7 +349,7 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
     }
 }
 
-/// Returns how a message names `owner`, which is a result of [`owner_of`].
+/// Returns how a message names the `owner` of a lock, which is a marker if readers hold it.
 pub fn holder_in_words(owner: &str) -> &str {
     if owner == SHARED { "readers" } else { owner }
 }

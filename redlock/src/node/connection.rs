@@ -11,9 +11,9 @@
 //! 2. The [worker] connects, by [attempts] with a time limit. Requests wait in its [inbox], or fail
 //!    at once during an outage.
 //! 3. The [exchange] of an open connection checks that the node may apply the request. It sends all
-//!    ready requests as one *call* over the [transport], without waiting for earlier [calls]. On a
-//!    cluster, the requests for one hash tag wait in one of the [lanes], which has one open call at
-//!    a time.
+//!    ready requests as one *call* over the [transport], without waiting for earlier [calls],
+//!    unless a single nearby server has enough to do already. On a cluster, the requests for one
+//!    hash tag wait in one of the [lanes], which has one open call at a time.
 //! 4. The exchange gives the response to the caller. Behind Sentinels, it first waits until they
 //!    confirm the server. If the server turns out to be cut off, grants and renewals fail.
 //!

@@ -68,6 +68,11 @@ impl Eligibility {
         self.peers.as_ref().map(timeout).unwrap_or_default()
     }
 
+    /// Whether the node is the only one of its manager.
+    pub(crate) fn is_only_node(&self) -> bool {
+        self.peers.as_ref().is_some_and(|peers| peers.is_only_node)
+    }
+
     /// The longest lease of this client. `None` if the node belongs to no manager.
     pub(crate) fn max_ttl(&self) -> Option<Duration> {
         self.peers.as_ref().map(Peers::max_ttl)

@@ -24,6 +24,8 @@ pub struct Peers {
     guard: RestartGuard,
     /// Whether the manager takes no locks.
     is_observer: bool,
+    /// Whether the manager has only one node.
+    pub(super) is_only_node: bool,
     servers: Arc<Mutex<BTreeMap<String, Server>>>,
     /// Whether two of `servers` have one run id. Each acquire asks, so the usual case needs no
     /// lock.
@@ -52,6 +54,7 @@ impl Peers {
             clock,
             guard,
             is_observer: false,
+            is_only_node: false,
             servers: Arc::default(),
             has_duplicates: Arc::default(),
             moves: Arc::default(),
@@ -62,6 +65,14 @@ impl Peers {
     pub(crate) fn observing(self, is_observer: bool) -> Self {
         Self {
             is_observer,
+            ..self
+        }
+    }
+
+    /// Notes how many `nodes` the manager has.
+    pub(crate) fn among(self, nodes: usize) -> Self {
+        Self {
+            is_only_node: nodes == 1,
             ..self
         }
     }

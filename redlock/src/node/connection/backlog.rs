@@ -51,9 +51,13 @@ impl Backlog {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.requests.taken() + self.renewals.taken() + self.releases.taken()
+    }
+
     #[cfg(any(test, feature = "sim"))]
     pub(super) fn is_empty(&self) -> bool {
-        self.requests.taken() + self.renewals.taken() + self.releases.taken() == 0
+        self.len() == 0
     }
 }
 

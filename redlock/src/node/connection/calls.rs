@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesOrdered, FuturesUnordered};
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, timeout};
 
 use super::lanes::Lane;
@@ -40,7 +40,7 @@ enum Responses<A> {
     },
 }
 
-impl<A: 'static> Calls<A> {
+impl<A: Send + 'static> Calls<A> {
     pub(super) fn in_order() -> Self {
         Self::new(Responses::InOrder(FuturesOrdered::new()))
     }
@@ -82,7 +82,7 @@ impl<A: 'static> Calls<A> {
         };
         self.open.insert(number, open);
         match &mut self.responses {
-            Responses::InOrder(responses) => responses.push_back(call),
+            Responses::InOrder(responses) => responses.push_back(started(call)),
             Responses::AnyOrder { responses, limit } => {
                 let responding = within(*limit, call);
                 responses.push(Box::pin(async move { (number, responding.await) }));
@@ -111,13 +111,26 @@ impl<A: 'static> Calls<A> {
     }
 
     /// Takes the call that was [put back](Self::put_back), on a server that responds in order.
-    pub(super) fn take_oldest(&mut self) -> Option<OpenCall> {
+    pub(super) fn take_back(&mut self) -> Result<OpenCall, NodeError> {
+        let lost = || NodeError::new(Cause::Protocol, "an open call is lost");
+        self.take_oldest().ok_or_else(lost)
+    }
+
+    fn take_oldest(&mut self) -> Option<OpenCall> {
         Some(self.open.first_entry()?.remove())
     }
 
     /// Returns the requests of all open calls, oldest first.
     pub(super) fn into_requests(self) -> impl Iterator<Item = Pending> {
         self.open.into_values().flat_map(|call| call.requests)
+    }
+}
+
+/// Polls `call` once, which sends it without waiting for the next poll of all open calls.
+fn started<A: Send + 'static>(mut call: Call<A>) -> Call<A> {
+    match (&mut call).now_or_never() {
+        Some(response) => Box::pin(std::future::ready(response)),
+        None => call,
     }
 }
 

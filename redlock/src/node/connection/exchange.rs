@@ -1,6 +1,7 @@
 //! One open connection: sends requests at once, and handles responses as they arrive.
 
 mod cluster;
+mod overlap;
 mod responses;
 mod sentinels;
 
@@ -84,7 +85,6 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// If the future is dropped, [`into_requests`](Self::into_requests) still returns every
     /// request.
     pub(super) async fn run(&mut self) -> Result<(), NodeError> {
-        let limits = self.session.limits();
         let mut check = pin!(sleep_until(self.next_info));
         self.subscribe();
         loop {
@@ -96,10 +96,11 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                     return Ok(());
                 }
             }
-            let has_room = !self.replay.is_due() && self.open.len() < limits.calls;
+            let has_room = self.has_room();
             tokio::select! {
                 biased;
                 Some((call, response)) = self.open.next() => {
+                    let call = self.keep_server_busy(call).await?;
                     let confirmed = self.confirmed(call, response).await;
                     let (call, response) = confirmed.inspect_err(|_| self.session.discard_undelivered())?;
                     self.handle_response(call, response)?;
@@ -114,10 +115,17 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 () = self.state.resubscribe.notified() => self.subscribe(),
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
                     let first = self.gather(pending).await;
-                    self.send(first, limits.keys);
+                    self.send(first);
                 }
             }
         }
+    }
+
+    /// Whether another call may be sent now.
+    fn has_room(&self) -> bool {
+        !self.replay.is_due()
+            && self.open.len() < self.session.limits().calls
+            && !self.is_server_supplied()
     }
 
     /// Gives up a connection that is silent although the node responds on another one. Returns the
@@ -192,13 +200,18 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         self.inbox.ready()
     }
 
-    /// Sends `next` and all other ready requests as one call, of about `most_keys` lock keys.
-    fn send(&mut self, mut next: Option<Pending>, most_keys: usize) {
+    /// Sends `next` and all other ready requests as one call, up to the limit on its lock keys.
+    fn send(&mut self, mut next: Option<Pending>) {
+        let most_keys = self.session.limits().keys;
         if self.state.is_cluster {
             return self.send_in_lanes(next, most_keys);
         }
         let has_slots = self.state.known.lock().has_slots;
-        let most_keys = if has_slots { 1 } else { most_keys };
+        let most_keys = match self.share() {
+            Some(share) => share.min(most_keys),
+            None if has_slots => 1,
+            None => most_keys,
+        };
         let mut requests = Vec::with_capacity(most_keys.min(1 + self.inbox.len()));
         let mut keys = 0;
         while let Some(pending) = next {

@@ -2,7 +2,7 @@
 //! confirm its server.
 
 use super::Exchange;
-use crate::error::{Cause, NodeError};
+use crate::error::NodeError;
 use crate::node::connection::calls::OpenCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::primary::Primary;
@@ -37,8 +37,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // The server may have been replaced and promoted again while this client was paused.
             // That has closed the connection, so check that the server still responds on it.
             Box::pin(self.introduce()).await?;
-            let lost = || NodeError::new(Cause::Protocol, "an open call is lost");
-            call = self.open.take_oldest().ok_or_else(lost)?;
+            call = self.open.take_back()?;
         }
         if !counts && response.is_ok() && call.requests.iter().any(needs_confirmation) {
             return Ok((call, Err(CallError::Rejected(rejection))));

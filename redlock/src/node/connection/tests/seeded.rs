@@ -5,6 +5,7 @@
 //! runs a single seed.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,14 +18,18 @@ use tokio::sync::oneshot::Receiver;
 use tokio::time::{sleep, timeout};
 
 use super::server::{FORBIDDEN, Fate, Kind, Link, Server};
-use super::{TTL, acquire, claim, send};
+use super::{TTL, acquire, claim, peers, send};
 use crate::failpoint::PLANTED;
 use crate::node::connection::Connection;
 use crate::node::connection::transport::CallLimits;
 use crate::node::{Reply, Request, Response};
 use crate::protocol::resource::Claim;
+use crate::protocol::restart::RestartGuard;
 
 const SEEDS: u64 = 3_000;
+/// Seeds with so many callers on a manager's only node that the worker splits their requests into
+/// shares.
+const CROWDED_SEEDS: Range<u64> = SEEDS..SEEDS + 100;
 const FAULTS: [Fate; 7] = [
     Fate::NoScript,
     Fate::Busy,
@@ -43,6 +48,7 @@ type Verdict<T = ()> = Result<T, String>;
 struct World {
     server: Arc<Mutex<Server>>,
     connection: Connection<Link>,
+    lockers: usize,
     rng: Mutex<StdRng>,
     /// The releases that were sent, oldest first: the value, and the response.
     releases: Mutex<Vec<(String, Receiver<Response>)>>,
@@ -82,9 +88,14 @@ impl World {
             ..Server::new()
         };
         let (server, connection) = server.connect();
+        let is_crowded = CROWDED_SEEDS.contains(&seed);
+        if is_crowded {
+            connection.join(&peers(TTL, Duration::ZERO, RestartGuard::Off).among(1));
+        }
         Self {
             server,
             connection,
+            lockers: if is_crowded { 40 } else { 3 },
             rng: Mutex::new(rng),
             releases: Mutex::default(),
             overtaken: Mutex::default(),
@@ -135,10 +146,10 @@ impl World {
 
     /// Takes locks as an attempt does. It sends a release unless the response shows that it has set
     /// no key.
-    async fn locker(&self, name: &str) -> Verdict {
+    async fn locker(&self, locker: usize) -> Verdict {
         for number in 0..8 {
             let key = self.any(&["{a}1", "{a}1", "{a}1", "{a}2", "{b}1", "{b}1", FORBIDDEN]);
-            let claim = claim(key, &format!("{name}{number}"));
+            let claim = claim(key, &format!("{locker}.{number}"));
             let released_before = self.releases.lock().len();
             let patience = Duration::from_millis(self.any(&[0, 5, 60_000, 60_000, 60_000]));
             let acquiring = send(&self.connection, acquire(&claim));
@@ -188,7 +199,7 @@ impl World {
     }
 
     async fn run(&self) -> Verdict {
-        let lockers = try_join_all(["a", "b", "c"].map(|name| self.locker(name)));
+        let lockers = try_join_all((0..self.lockers).map(|locker| self.locker(locker)));
         futures_util::future::try_join(lockers, self.writer()).await?;
         self.server.lock().fate = Box::new(|| Fate::Runs);
         sleep(REST).await;
@@ -242,7 +253,7 @@ fn run(seed: u64) -> Verdict {
 #[test]
 fn a_connection_keeps_acquires_and_releases_in_order_under_random_faults() {
     let only = std::env::var("TEST_SEED").map(|seed| seed.parse().unwrap());
-    let mut seeds = only.map_or(0..SEEDS, |seed| seed..seed + 1);
+    let mut seeds = only.map_or(0..CROWDED_SEEDS.end, |seed| seed..seed + 1);
     if let Err(broken) = seeds.try_for_each(run) {
         panic!("{broken}");
     }

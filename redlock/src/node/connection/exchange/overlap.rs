@@ -1,0 +1,72 @@
+//! The part of an exchange that lets a single nearby server and the client work at the same time.
+//!
+//! A server runs every call that it has received before it responds to the first. So the requests
+//! of many tasks end up travelling together, and the server and the client take turns. To prevent
+//! that, the requests are split into three calls: the server runs one, the next one waits for it,
+//! and the tasks prepare the third.
+//!
+//! With several nodes, the servers work in parallel anyway, and more calls would only cost time.
+
+use std::time::Duration;
+
+use super::Exchange;
+use crate::error::NodeError;
+use crate::node::connection::Session;
+use crate::node::connection::calls::OpenCall;
+
+/// Into how many shares the requests are split.
+const SHARES: usize = 3;
+/// Smaller calls are not worth their overhead.
+const MIN_SHARE: usize = 8;
+/// A longer round trip would leave the server idle between calls.
+const MAX_ROUND_TRIP: Duration = Duration::from_micros(200);
+/// After a slower response, requests are sent at once, because the network may have changed.
+const MAX_RESPONSE_TIME: Duration = Duration::from_millis(5);
+
+impl<S: Session + 'static> Exchange<'_, S> {
+    /// Returns how many requests a call should have. `None` unless many requests wait for a
+    /// manager's only server, and that server is nearby.
+    pub(super) fn share(&self) -> Option<usize> {
+        let share = self.state.backlog.len() / SHARES;
+        if share < MIN_SHARE || self.state.is_cluster || self.round_trip? > MAX_ROUND_TRIP {
+            return None;
+        }
+        let known = self.state.known.lock();
+        let is_fast = known.response_time <= MAX_RESPONSE_TIME;
+        (is_fast && known.eligibility.is_only_node() && !known.has_slots).then_some(share)
+    }
+
+    /// Whether the server has a call to run and another to continue with, so that further requests
+    /// should stay in the client.
+    ///
+    /// NOTE: at least half of the requests must be in flight. The node timeout follows the time of
+    /// calls, and would be too short for requests that wait behind many of them.
+    pub(super) fn is_server_supplied(&self) -> bool {
+        if self.open.len() < 2 || self.share().is_none() {
+            return false;
+        }
+        let calls = self.open.oldest_first();
+        let in_flight: usize = calls.map(|call| call.requests.len()).sum();
+        2 * in_flight >= self.state.backlog.len()
+    }
+
+    /// Sends the next call before the callers of `answered` are woken, because they may take this
+    /// thread's processor. Returns `answered` again.
+    pub(super) async fn keep_server_busy(
+        &mut self,
+        answered: OpenCall,
+    ) -> Result<OpenCall, NodeError> {
+        if self.share().is_none() || !self.has_room() {
+            return Ok(answered);
+        }
+        let Some(first) = self.inbox.ready() else {
+            return Ok(answered);
+        };
+        // Keep the call open meanwhile, so that its requests are not lost if the connection ends.
+        self.open.put_back(answered);
+        self.send(Some(first));
+        // Let the task that owns the socket write the call.
+        tokio::task::yield_now().await;
+        self.open.take_back()
+    }
+}

@@ -56,6 +56,10 @@ pub enum Cause {
 /// What this crate knows about a failure beyond its [`Cause`]. Code decides by this, and never by
 /// the text of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(
+    not(all(feature = "cluster", feature = "sentinel")),
+    allow(dead_code, reason = "only clusters or Sentinels have some kinds")
+)]
 pub(crate) enum FailureKind {
     /// The cause says everything that code needs.
     #[default]

@@ -9,6 +9,10 @@ pub(crate) struct Warning {
 
 /// What a warning means. Code decides by this, and never by the warning's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(
+    not(all(feature = "cluster", feature = "sentinel")),
+    allow(dead_code, reason = "only clusters or Sentinels have some kinds")
+)]
 pub(crate) enum WarningKind {
     /// Something should be fixed, but locks stay exclusive.
     Advice,

@@ -12,15 +12,20 @@ use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
 use redis::io::tcp::TcpSettings;
 use redis::io::tcp::socket2::{SockRef, TcpKeepalive};
-use redis::{AsyncConnectionConfig, ConnectionAddr, ConnectionInfo, ErrorKind, RedisResult};
+use redis::{
+    AsyncConnectionConfig, ConnectionAddr, ConnectionInfo, ErrorKind, RedisConnectionInfo,
+    RedisResult,
+};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
+use super::errors;
 use super::socket::{Reset, Socket};
 use super::threads::Threads;
 #[cfg(feature = "tls-no-provider")]
 use super::tls::{self, Tls};
+use crate::error::Cause;
 use crate::node::Peers;
 use crate::node::connection::{Progress, Step};
 
@@ -89,6 +94,51 @@ impl Dialer {
 
     /// Connects to the server of `info`, and logs in.
     pub(super) async fn connect(
+        &self,
+        info: ConnectionInfo,
+        config: AsyncConnectionConfig,
+        progress: &Progress,
+    ) -> RedisResult<Link> {
+        match self
+            .connect_once(info.clone(), config.clone(), progress)
+            .await
+        {
+            // Before 1.8.4, the redis crate drops the server's reason for rejecting `AUTH`, so a
+            // server with too many clients would look like a wrong password.
+            Err(error)
+                if error.kind() == ErrorKind::AuthenticationFailed && error.detail().is_none() =>
+            {
+                let retried = Box::pin(self.log_in_by_hand(info, config, progress)).await;
+                match retried {
+                    Err(reason)
+                        if reason.is_io_error() || errors::cause(&reason) == Cause::NotReady =>
+                    {
+                        Err(reason)
+                    }
+                    Err(_) => Err(error),
+                    Ok(()) => Err((ErrorKind::Io, "the server rejected the login at first").into()),
+                }
+            }
+            connected => connected,
+        }
+    }
+
+    /// Sends `AUTH` over a connection that is closed afterwards.
+    async fn log_in_by_hand(
+        &self,
+        info: ConnectionInfo,
+        config: AsyncConnectionConfig,
+        progress: &Progress,
+    ) -> RedisResult<()> {
+        let login = info.redis_settings();
+        let mut auth = redis::cmd("AUTH");
+        auth.arg(login.username()).arg(login.password());
+        let info = info.set_redis_settings(RedisConnectionInfo::default().set_skip_set_lib_name());
+        let mut link = self.connect_once(info, config, progress).await?;
+        auth.exec_async(&mut link.connection).await
+    }
+
+    async fn connect_once(
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,

@@ -261,20 +261,14 @@ fn has_ip_address(address: &ConnectionAddr) -> bool {
     matches!(address, ConnectionAddr::TcpTls { host, .. } if host.parse::<std::net::IpAddr>().is_ok())
 }
 
-/// Converts the error of `AUTH` on a `host` of a cluster.
-#[cfg(feature = "cluster")]
-pub(super) fn logging_in_to_cluster(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
-    let is_from_server = error.code().is_some();
-    if is_from_server && cause(error) != Cause::NotReady {
-        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
-    }
-    connecting_to_cluster(error, host)
-}
-
 /// Converts the error with which a `host` of a cluster has rejected the connection, or the question
 /// for its slots.
 #[cfg(feature = "cluster")]
 pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
+    // The redis crate gives every rejection of `AUTH` this kind, even one that says "not now".
+    if error.kind() == ErrorKind::AuthenticationFailed && cause(error) != Cause::NotReady {
+        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
+    }
     let failure = node_error(error, host.redis_settings().password(), true).into_unsent();
     if says(error, &NO_CLUSTER) {
         let advice = "the server is no part of a cluster; for a plain server write redis://";

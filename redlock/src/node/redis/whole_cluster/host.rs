@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
-use redis::{ConnectionAddr, ConnectionInfo, RedisConnectionInfo, Value};
+use redis::{ConnectionAddr, ConnectionInfo, Value};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -156,36 +156,18 @@ impl Server {
         if self.address().port == 0 {
             return Err(NodeError::unsent(Cause::NotReady, NO_ADDRESS));
         }
-        let without_login = RedisConnectionInfo::default().set_skip_set_lib_name();
-        let info = self.info.clone().set_redis_settings(without_login);
+        let settings = self.info.redis_settings().clone().set_skip_set_lib_name();
+        let info = self.info.clone().set_redis_settings(settings);
         let progress = Progress::new();
         let connected = self
             .dialer
             .connect(info, session::config(), &progress)
             .await;
         let mut link = connected.map_err(|it| errors::connecting_to_cluster(&it, &self.info))?;
-        self.log_in(&mut link.connection).await?;
         // NOTE: no call may use the connection before this check. The address may have passed to
         // another cluster, or the host may be frozen although it accepts connections.
         self.check(&self.ask(&mut link.connection).await?)?;
         Ok(link)
-    }
-
-    /// Sends the URL's login, if it has one. Before 1.8.4, the redis crate drops the server's
-    /// reason for a rejection, so a server with too many clients would look like a wrong
-    /// password.
-    async fn log_in(&self, connection: &mut MultiplexedConnection) -> Result<(), NodeError> {
-        let login = self.info.redis_settings();
-        let Some(password) = login.password() else {
-            return Ok(());
-        };
-        let mut auth = redis::cmd("AUTH");
-        auth.arg(login.username()).arg(password);
-        let response = connection.send_packed_command(&auth).await;
-        match response.and_then(Value::extract_error) {
-            Ok(_) => Ok(()),
-            Err(error) => Err(errors::logging_in_to_cluster(&error, &self.info)),
-        }
     }
 
     async fn ask(&self, connection: &mut MultiplexedConnection) -> Result<Value, NodeError> {

@@ -52,6 +52,8 @@ pub(super) struct Exchange<'a, S: Session> {
     floor_rechecked_at: Option<Instant>,
     /// What the Sentinels say of the server, if they have named it.
     primary: Option<Primary>,
+    /// How many calls were sent ahead of a response since the loop last waited for a request.
+    early_calls: usize,
 }
 
 impl<'a, S: Session + 'static> Exchange<'a, S> {
@@ -76,6 +78,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             replay: Replay::default(),
             postponed: Postponed::new(),
             floor_rechecked_at: None,
+            early_calls: 0,
         }
     }
 
@@ -114,6 +117,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.retry(releases),
                 () = self.state.resubscribe.notified() => self.subscribe(),
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
+                    self.early_calls = 0;
                     let first = self.gather(pending).await;
                     self.send(first);
                 }

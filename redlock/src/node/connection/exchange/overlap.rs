@@ -22,6 +22,9 @@ const MIN_SHARE: usize = 8;
 const MAX_ROUND_TRIP: Duration = Duration::from_micros(200);
 /// After a slower response, requests are sent at once, because the network may have changed.
 const MAX_RESPONSE_TIME: Duration = Duration::from_millis(5);
+/// Most calls in a row that are sent ahead of a response. Responses come first in the exchange's
+/// loop, so without a limit, notices and `INFO` could wait for as long as the load lasts.
+const MAX_EARLY_CALLS: usize = 32;
 
 impl<S: Session + 'static> Exchange<'_, S> {
     /// Returns how many requests a call should have. `None` unless many requests wait for a
@@ -56,12 +59,13 @@ impl<S: Session + 'static> Exchange<'_, S> {
         &mut self,
         answered: OpenCall,
     ) -> Result<OpenCall, NodeError> {
-        if self.share().is_none() || !self.has_room() {
+        if self.share().is_none() || !self.has_room() || self.early_calls == MAX_EARLY_CALLS {
             return Ok(answered);
         }
         let Some(first) = self.inbox.ready() else {
             return Ok(answered);
         };
+        self.early_calls += 1;
         // Keep the call open meanwhile, so that its requests are not lost if the connection ends.
         self.open.put_back(answered);
         self.send(Some(first));

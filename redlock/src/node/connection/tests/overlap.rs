@@ -64,3 +64,19 @@ async fn only_a_single_nearby_server_gets_a_burst_in_shares() {
 async fn half_of_a_burst_is_in_flight_even_if_that_takes_many_calls() {
     assert_eq!(burst(1, &[0], 1).await, [1; 30]);
 }
+
+/// The server responds at once, so a response is ready whenever the worker looks for one.
+#[tokio::test(start_paused = true)]
+async fn the_worker_keeps_looking_for_notices_during_a_long_burst() {
+    let server = Server {
+        delay: Box::new(|| Duration::ZERO),
+        ..Server::new()
+    };
+    let (server, connection) = server.connect();
+    connection.join(&peers(TTL, TTL, RestartGuard::Off).among(1));
+    let lock = |_| send(&connection, acquire(&claim("job", "value")));
+    join_all((0..1_000).map(lock)).await;
+    let listened_at = server.lock().listened_at.clone();
+    let gaps = listened_at.windows(2).map(|pair| pair[1] - pair[0]);
+    assert!(gaps.max().unwrap() < 50, "{listened_at:?}");
+}

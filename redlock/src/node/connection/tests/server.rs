@@ -67,6 +67,8 @@ pub(super) struct Server {
     pub(super) primary: Option<Primary>,
     /// The calls with their fates, for the message of a failed test.
     pub(super) log: Vec<String>,
+    /// The length of the log each time that the client has looked for a notice.
+    pub(super) listened_at: Vec<usize>,
 }
 
 impl Server {
@@ -84,6 +86,7 @@ impl Server {
             closed: 0,
             primary: None,
             log: Vec::new(),
+            listened_at: Vec::new(),
         }
     }
 
@@ -292,6 +295,8 @@ impl Session for Link {
     }
 
     async fn notice(&mut self) -> Result<Notice, NodeError> {
+        let calls = self.server.lock().log.len();
+        self.server.lock().listened_at.push(calls);
         std::future::pending().await
     }
 

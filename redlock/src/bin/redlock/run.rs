@@ -160,6 +160,8 @@ async fn lock_and_run(
     }
     warn_of_duplicates(&redlock, output);
     if was_held {
+        // A move to another cluster may have ended the job before its warning was printed.
+        print_new_warnings(&redlock, &mut printed_warnings, output);
         warn_of_eviction(&redlock, options, result.as_ref().err(), output).await;
     }
     result
@@ -172,13 +174,18 @@ async fn warn_of_other_holders(
     output: Output,
 ) -> Infallible {
     loop {
-        let warnings = redlock.exclusion_warnings();
-        for warning in warnings.iter().filter(|it| !printed.contains(*it)) {
-            output.warn(warning);
-        }
-        *printed = warnings;
+        print_new_warnings(redlock, printed, output);
         sleep(WARNINGS).await;
     }
+}
+
+/// Prints the current warnings that are not among the `printed` ones, which they then replace.
+fn print_new_warnings(redlock: &Redlock, printed: &mut Vec<String>, output: Output) {
+    let warnings = redlock.exclusion_warnings();
+    for warning in warnings.iter().filter(|it| !printed.contains(*it)) {
+        output.warn(warning);
+    }
+    *printed = warnings;
 }
 
 /// Names the nodes that evict keys, if that can explain a lost lock, or can end `--at-least`

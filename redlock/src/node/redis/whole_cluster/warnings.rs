@@ -67,8 +67,8 @@ impl Warnings {
 fn foreign_host(host: &Address) -> String {
     format!(
         "the URL's host {host} leads to another cluster, but this client stays with its old one, \
-         so a new process can take the same locks in the other cluster. If the cluster was \
-         replaced, stop all of the old servers or restart this client. Otherwise remove that host \
+         so a new process can take the same locks in the other cluster. If that is the right \
+         cluster, stop all of the old servers or restart this client. Otherwise remove that host \
          from the URL"
     )
 }

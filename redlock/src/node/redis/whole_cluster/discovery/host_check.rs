@@ -23,7 +23,7 @@ use crate::node::redis::whole_cluster::identity::{self, Identity};
 /// How long after an answer from another cluster the hosts are checked. A former primary that has
 /// just woken up or restarted looks like another cluster until it hears of the failover.
 const CHECK_DELAY: Duration = Duration::from_secs(1);
-/// How often the check is repeated while it finds another cluster.
+/// How often the check is repeated until all hosts pass.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a check waits for a host that is silent, if no other host belongs to another cluster.
 const HOST_TIMEOUT: Duration = Duration::from_secs(4);
@@ -45,14 +45,20 @@ impl HostCheck {
         warnings.set_foreign_host(None);
         let checking = async move {
             loop {
-                if warnings.has_foreign_host() {
+                watched.foreign_answer().await;
+                sleep(CHECK_DELAY).await;
+                loop {
+                    let snapshot = Arc::new(watched.snapshot());
+                    let finding = check(Hosts::new(&seeds, Arc::clone(&dialer), snapshot)).await;
+                    warnings.set_foreign_host(match &finding {
+                        Finding::Ignored(host) => Some(host),
+                        Finding::AllPass | Finding::Unclear => None,
+                    });
+                    if matches!(finding, Finding::AllPass) {
+                        break;
+                    }
                     sleep(CHECK_INTERVAL).await;
-                } else {
-                    watched.foreign_answer().await;
-                    sleep(CHECK_DELAY).await;
                 }
-                let hosts = Hosts::new(&seeds, Arc::clone(&dialer), Arc::new(watched.snapshot()));
-                warnings.set_foreign_host(ignored_host(&hosts).await.as_ref());
             }
         };
         let task = background::spawn(Clock::System, checking);
@@ -72,24 +78,40 @@ impl Drop for HostCheck {
     }
 }
 
-/// Returns a host of the URL that belongs to another cluster, unless the client would move there.
-async fn ignored_host(hosts: &Hosts) -> Option<Address> {
-    let foreign = timeout(HOST_TIMEOUT, first_foreign(hosts.seeds()))
-        .await
-        .ok()??;
-    let known = timeout(MOVE_TIMEOUT, find_known_server(hosts)).await;
-    let would_move = matches!(known, Ok(None));
-    (!would_move).then_some(foreign)
+/// The result of one check of the URL's hosts.
+enum Finding {
+    AllPass,
+    /// This host belongs to another cluster, and the client stays with its own.
+    Ignored(Address),
+    /// A host has failed, or the client would move to the other cluster.
+    Unclear,
 }
 
-/// Returns the first of `seeds` that turns out to belong to another cluster.
-async fn first_foreign(seeds: &[Arc<Host>]) -> Option<Address> {
-    let ask = |number: usize| async move { (number, seeds[number].slots().await) };
-    let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
-    while let Some((number, answer)) = asking.next().await {
-        if answer.is_err_and(|error| identity::is_foreign(&error)) {
-            return Some(seeds[number].address());
+async fn check(hosts: Hosts) -> Finding {
+    let found = timeout(HOST_TIMEOUT, ask_all(hosts.seeds())).await;
+    let finding = found.unwrap_or(Finding::Unclear);
+    if matches!(finding, Finding::Ignored(_)) {
+        let known = timeout(MOVE_TIMEOUT, find_known_server(&hosts)).await;
+        if matches!(known, Ok(None)) {
+            return Finding::Unclear;
         }
     }
-    None
+    finding
+}
+
+/// Asks all `seeds` for their slots, until one turns out to belong to another cluster.
+async fn ask_all(seeds: &[Arc<Host>]) -> Finding {
+    let ask = |number: usize| async move { (number, seeds[number].slots().await) };
+    let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
+    let mut finding = Finding::AllPass;
+    while let Some((number, answer)) = asking.next().await {
+        match answer {
+            Ok(_) => {}
+            Err(error) if identity::is_foreign(&error) => {
+                return Finding::Ignored(seeds[number].address());
+            }
+            Err(_) => finding = Finding::Unclear,
+        }
+    }
+    finding
 }

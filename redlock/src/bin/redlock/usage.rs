@@ -17,9 +17,11 @@ pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::E
         return error;
     }
     let has_separator = words.iter().any(|word| word == "--");
+    let is_typo = has_separator && error.get(ContextKind::SuggestedArg).is_some();
+    let has_program = seems_to_name_program(words);
     let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
     let advice = match error.kind() {
-        ErrorKind::DisplayHelp if count_names(words) < 2 => return error,
+        ErrorKind::DisplayHelp if !has_program => return error,
         // Printing the help would exit with 0, and cron would not report that the job never ran.
         ErrorKind::DisplayHelp => {
             let message = format!(
@@ -28,12 +30,12 @@ pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::E
             );
             return clap::Error::raw(ErrorKind::UnknownArgument, message);
         }
+        // Replace clap's own tip, which would be to run the unknown option as the program.
+        ErrorKind::UnknownArgument if has_program && !is_typo => FORM,
         _ if matches!(argument.as_deref(), Some("-c" | "--command")) => {
             error.remove(ContextKind::SuggestedArg);
             NO_SHELL
         }
-        // Replace clap's own tip, which would be to run the unknown option as the program.
-        ErrorKind::UnknownArgument if count_names(words) >= 2 => FORM,
         _ if !has_separator => FORM,
         _ => {
             error.remove(ContextKind::Suggested);
@@ -45,8 +47,8 @@ pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::E
     error
 }
 
-/// Counts the lock names in `words`, as far as they can be parsed.
-fn count_names(words: &[OsString]) -> usize {
+/// Whether `words`, as far as they can be parsed, have a second lock name that may be a program.
+fn seems_to_name_program(words: &[OsString]) -> bool {
     let help = Arg::new("help")
         .short('h')
         .long("help")
@@ -57,8 +59,8 @@ fn count_names(words: &[OsString]) -> usize {
         .mut_subcommand("run", |run| run.disable_help_flag(true).arg(help));
     let matches = lenient.try_get_matches_from(words).unwrap_or_default();
     let Some((_, run)) = matches.subcommand() else {
-        return 0;
+        return false;
     };
     let count = |id| run.get_raw(id).map_or(0, Iterator::count);
-    count("names") + count("resources")
+    count("names") >= 1 && count("names") + count("resources") >= 2
 }

@@ -196,6 +196,7 @@ async fn run_without_the_double_dash_fails_and_shows_where_it_belongs() {
         "run -r job --ttl 5 ls --help",
         "run job grep -h -- word file",
         "run job grep -v -- word file",
+        "run job wc -c file",
         "run job ./backup.sh",
         "run job rsync --ttl soon",
         "run job --json du -h .",
@@ -279,6 +280,7 @@ async fn the_help_of_redlock_run_lists_the_exit_statuses() {
     for line in [
         "run --help",
         "run job --help",
+        "run -r a -r b --help",
         "run job --ttl 5 --help -- true",
     ] {
         let output = output(bare(&Vec::from_iter(line.split(' ')))).await;

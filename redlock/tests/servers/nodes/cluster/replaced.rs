@@ -1,9 +1,11 @@
 //! A client that stays with its cluster says so when its URL leads to another one, and only then.
 
 use std::fs::File;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use redlock::Redlock;
-use testkit::{Proxy, RedisCluster, RedisServer, Restart, eventually};
+use testkit::{Delivery, Proxy, RedisCluster, RedisServer, Restart, eventually};
 
 use super::addresses::{assert_unused, idle_client, listed_replica, url_at};
 use crate::support::cli::{Notes, assert_status, ended};
@@ -145,8 +147,6 @@ async fn until_unlisted(server: &RedisServer, other: &RedisServer) {
     eventually(async || !slots().await.contains(&port)).await;
 }
 
-/// A primary that wakes up after a failover lists only itself as a primary, and by then the client
-/// has forgotten it.
 #[tokio::test]
 async fn failovers_and_restarts_within_a_cluster_give_no_warning_of_another_cluster() {
     logs::keep();
@@ -171,5 +171,34 @@ async fn failovers_and_restarts_within_a_cluster_give_no_warning_of_another_clus
     // Give a wrong warning the time to appear.
     tokio::time::sleep(2 * SECOND).await;
     assert_eq!(redlock.exclusion_warnings(), [""; 0]);
+    assert_eq!(count_warnings(&url), 0);
+}
+
+/// A former primary that has just restarted lists only itself, which the client may have forgotten.
+/// The proxy stands in for that moment, by changing the server's id in one answer.
+#[tokio::test]
+async fn a_host_that_looks_like_another_cluster_for_a_moment_gives_no_warning() {
+    logs::keep();
+    let server = RedisCluster::single_shard().await.unwrap();
+    let id = command(&server, &["CLUSTER", "MYID"]).await;
+    let id = id.text().unwrap().to_owned();
+    let is_outdated = Arc::new(AtomicBool::new(false));
+    let in_hook = Arc::clone(&is_outdated);
+    let host = Proxy::with_hook(server.addr(), move |_, bytes| {
+        let text = String::from_utf8_lossy(bytes).into_owned();
+        if text.contains(&id) && in_hook.swap(false, Ordering::SeqCst) {
+            *bytes = text.replace(&id, &"0".repeat(id.len())).into_bytes();
+        }
+        Delivery::Whole
+    });
+    let host = host.await;
+    let url = url_at(&[host.addr()]);
+    let redlock = idle_client(&url).await;
+
+    is_outdated.store(true, Ordering::SeqCst);
+    eventually(async || !is_outdated.load(Ordering::SeqCst)).await;
+    // Give a wrong warning the time to appear.
+    tokio::time::sleep(2 * SECOND).await;
+    cycle(&redlock, "job").await;
     assert_eq!(count_warnings(&url), 0);
 }

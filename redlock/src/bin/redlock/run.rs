@@ -182,7 +182,10 @@ async fn warn_of_other_holders(
 /// Prints the current warnings that are not among the `printed` ones, which they then replace.
 fn print_new_warnings(redlock: &Redlock, printed: &mut Vec<String>, output: Output) {
     let warnings = redlock.exclusion_warnings();
-    for warning in warnings.iter().filter(|it| !printed.contains(*it)) {
+    for warning in warnings
+        .iter()
+        .filter(|warning| !printed.contains(*warning))
+    {
         output.warn(warning);
     }
     *printed = warnings;

@@ -156,9 +156,8 @@ impl Jobs {
     /// Waits until the process in `NAME.pid` is stopped.
     pub(crate) async fn until_stopped(&self, name: &str) {
         let pid = self.pid(name).await;
-        // In `vfork`, a shell waits for its stopped child, and its own SIGSTOP stays pending.
-        let is_stopped = async || state(&pid) == Some('T') || has_pending_stop(&pid);
-        self.wait_for(&format!("{name} stopped"), is_stopped).await;
+        let what = format!("{name} stopped");
+        self.wait_for(&what, async || is_stopped(&pid)).await;
     }
 
     async fn wait_for(&self, what: &str, condition: impl AsyncFn() -> bool) {
@@ -218,6 +217,12 @@ impl Drop for Shell<'_> {
     fn drop(&mut self) {
         println!("{}", self.jobs.notes.read("screen"));
     }
+}
+
+/// Whether a process is stopped, or will be before it runs again.
+pub(crate) fn is_stopped(pid: &str) -> bool {
+    // In `vfork`, a shell waits for its stopped child, and its own SIGSTOP stays pending.
+    has_pending_stop(pid) || state(pid) == Some('T')
 }
 
 fn has_pending_stop(pid: &str) -> bool {

@@ -4,7 +4,7 @@ use testkit::RedisServer;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::support::cli::{assert_status, ended, output};
-use crate::support::jobs::{Jobs, Shell, kill};
+use crate::support::jobs::{Jobs, Shell, is_stopped, kill};
 
 const CTRL_C: &str = "\x03";
 const CTRL_Z: &str = "\x1a";
@@ -122,13 +122,35 @@ async fn a_job_under_timeout_can_use_the_terminal_before_and_after_ctrl_z() {
     jobs.until("yes").await;
     shell.press(CTRL_Z).await;
     assert_eq!(shell.prompt().await, STOPPED);
-    // The prompt shows only that the calling script has stopped. If `ask` gets no processor until
-    // the next keys arrive, its open `read` takes the first of them before the stop takes effect.
-    // So wait for the stop itself: `until_stopped` would also accept one that is pending.
+    // If `ask` gets no processor until the next keys arrive, its open `read` takes the first of
+    // them before the stop takes effect. So wait for the stop itself: `until_stopped` would also
+    // accept one that is pending.
     jobs.until_state("ask", Some('T')).await;
     shell.press("fg\nno\nfor the caller\n").await;
     assert_eq!(shell.prompt().await, 0);
     assert_eq!(jobs.log(), ["yes", "no", "for the caller"]);
+}
+
+/// A SIGCONT that arrives while `redlock` prepares to stop could be lost, so the shell must not
+/// offer `fg` before that is over.
+#[tokio::test]
+async fn a_calling_script_stops_last_when_ctrl_z_reaches_a_job_under_timeout() {
+    let (_server, jobs) = jobs().await;
+    jobs.write(
+        "job",
+        "#!/bin/sh\nread answer\ntrap '' TSTP\nexec ./work 0\n",
+    );
+    jobs.write("steps", &format!("{LOCKED} timeout 60 ./job\nexit $?\n"));
+    let mut shell = Shell::start(&jobs).await;
+    shell.press("bash steps\nyes\n").await;
+    jobs.until("started").await;
+    shell.press(CTRL_Z).await;
+    assert_eq!(shell.prompt().await, STOPPED);
+    assert!(is_stopped(&jobs.pid("work").await));
+    jobs.notes.end();
+    shell.press("fg\n").await;
+    assert_eq!(shell.prompt().await, 0);
+    assert_eq!(jobs.log(), ["started", "finished"]);
 }
 
 #[tokio::test]

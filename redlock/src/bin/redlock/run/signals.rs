@@ -135,6 +135,8 @@ impl Signals {
     }
 
     /// Stops this process for `signal`, unless SIGCONT has come since. Returns when it continues.
+    // NOTE: a SIGCONT between the check and the stop is lost, as in any program that handles
+    // SIGTSTP. A second Ctrl-Z and `fg` repair that.
     pub(crate) fn stop(&mut self, signal: Signal) {
         let has_terminal = Terminal::open().exists();
         self.take_all();
@@ -147,9 +149,8 @@ impl Signals {
             // Stop with SIGSTOP instead of `signal`, because without a terminal the kernel may
             // ignore SIGTSTP, SIGTTIN and SIGTTOU.
             act_by_default(Signal::SIGSTOP);
-        } else if getsid(None) == Ok(getpgrp()) {
-            // Continue the process group instead of stopping. The group leads its session, as under
-            // `ssh -t`, so no shell could continue it later. The kernel normally ignores stop
+        } else if group_leads_session() {
+            // Continue the process group instead of stopping. The kernel normally ignores stop
             // signals for a group that has no parent elsewhere in the session. Here our watchdog
             // process is such a parent, so the command may have stopped.
             send_to_own_group(Signal::SIGCONT);
@@ -162,6 +163,23 @@ impl Signals {
         self.taken
             .extend(std::iter::from_fn(|| self.inbox.try_next()));
     }
+}
+
+/// Stops this process and the rest of its group at once. Returns when it continues.
+// NOTE: do not read our copy of the signal and stop later. The shell may answer the stop of a
+// calling script with SIGCONT, which cancels only a signal that is still pending. On systems other
+// than Linux the inbox may take the copy all the same, and `Signals::stop` then does the rest.
+pub(crate) fn stop_own_group(signal: Signal) {
+    if !group_leads_session() {
+        send_to_own_group(signal);
+        deliver_pending(signal);
+    }
+}
+
+/// Whether our process group leads its session, as under `ssh -t`. No shell could then continue it
+/// after a stop.
+fn group_leads_session() -> bool {
+    getsid(None) == Ok(getpgrp())
 }
 
 /// Ends this process by `signal`. Returns in the first process of a container, which is immune.
@@ -179,9 +197,14 @@ pub(crate) fn die_of(signal: Signal) {
 }
 
 fn act_by_default(signal: Signal) {
-    // Ignore the errors, because these calls fail only for a signal that does not exist.
-    let _ = SigSet::from(signal).thread_unblock();
+    // Ignore the error, because the call fails only for a signal that does not exist.
     let _ = raise(signal);
+    deliver_pending(signal);
+}
+
+/// Lets `signal` take its default action, if it is pending.
+fn deliver_pending(signal: Signal) {
+    let _ = SigSet::from(signal).thread_unblock();
     let _ = SigSet::from(signal).thread_block();
 }
 

@@ -41,8 +41,8 @@ pub(crate) use self::timing::Timing;
 use crate::options::Run;
 use crate::output::{Failure, Output};
 use crate::run::family::{KILLED, Reach};
-use crate::run::signals::{Arrival, Meaning, Signals};
-use crate::run::terminal::{self, Terminal};
+use crate::run::signals::{Arrival, Meaning, Signals, stop_own_group};
+use crate::run::terminal::{self, Reaction, Terminal};
 use crate::run::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
 use crate::status::Exit;
 
@@ -175,7 +175,10 @@ impl<'a> Supervisor<'a> {
             self.beat().await;
             tokio::select! {
                 biased;
-                report = self.watchdog.next() => self.handle(report?).await,
+                report = self.watchdog.next() => match report? {
+                    Report::Stopped(signal) => self.command_stopped(signal).await?,
+                    report => self.handle(report).await,
+                },
                 arrival = self.signals.next() => self.receive(arrival).await?,
                 () = self.guard.expiring(self.timing.lead()), if self.shutdown.is_none() => {}
                 () = sleep(self.timing.beat()) => {}
@@ -262,7 +265,10 @@ impl<'a> Supervisor<'a> {
         match Meaning::of(signal) {
             Meaning::End | Meaning::Custom => self.forward(signal, reach).await,
             Meaning::Continue => self.watchdog.signal(signal, reach).await,
-            Meaning::Stop => return self.suspend(signal, reach).await,
+            Meaning::Stop => {
+                self.suspend_job(signal, reach).await?;
+                self.signals.stop(signal);
+            }
         }
         Ok(())
     }
@@ -288,34 +294,38 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Stops the job, and then this process. The next beat continues the job.
-    async fn suspend(&mut self, signal: Signal, reach: Reach) -> Result<(), Failure> {
+    /// Stops the job. The next beat continues it.
+    async fn suspend_job(&mut self, signal: Signal, reach: Reach) -> Result<(), Failure> {
         self.watchdog
             .order(Order::Suspend(signal as i32, reach))
             .await;
         loop {
             match self.watchdog.next().await? {
-                Report::Suspended => break,
-                // Ignore the report that the command has stopped. Such a report can mean that the
-                // command wants the terminal, but here our own `Suspend` order has caused it.
-                Report::Stopped(_) => {}
+                Report::Suspended => return Ok(()),
+                // This ignores a report that the command has stopped, which our order has caused.
                 report => self.handle(report).await,
             }
         }
-        self.signals.stop(signal);
+    }
+
+    async fn command_stopped(&mut self, signal: i32) -> Result<(), Failure> {
+        let (Some(command), Ok(signal)) = (self.watchdog.command(), Signal::try_from(signal))
+        else {
+            return Ok(());
+        };
+        match self.terminal.serve(command, signal) {
+            Reaction::Nothing => {}
+            Reaction::Continue => self.watchdog.signal(Signal::SIGCONT, Reach::All).await,
+            Reaction::StopOwnGroup => {
+                self.suspend_job(signal, Reach::All).await?;
+                stop_own_group(signal);
+            }
+        }
         Ok(())
     }
 
     async fn handle(&mut self, report: Report) {
         match report {
-            Report::Stopped(signal) => {
-                if let Some(command) = self.watchdog.command()
-                    && let Ok(signal) = Signal::try_from(signal)
-                    && self.terminal.serve(command, signal)
-                {
-                    self.watchdog.signal(Signal::SIGCONT, Reach::All).await;
-                }
-            }
             Report::Ended(exit) => self.command_ended(exit).await,
             Report::Forbidden(pid) => self.output.warn(&format!(
                 "process {pid} of the command cannot be signalled, so it would outlive a lost lock; {SUDO}"
@@ -329,7 +339,7 @@ impl<'a> Supervisor<'a> {
                 });
             }
             Report::Gone => self.is_gone = true,
-            Report::Started { .. } | Report::Refused(_) | Report::Suspended => {}
+            Report::Started { .. } | Report::Refused(_) | Report::Stopped(_) | Report::Suspended => {}
         }
     }
 

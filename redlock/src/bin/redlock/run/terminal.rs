@@ -18,6 +18,16 @@ pub(crate) struct Terminal {
     is_lent: bool,
 }
 
+/// What to do about a command that has stopped.
+pub(crate) enum Reaction {
+    Nothing,
+    /// It has the terminal now.
+    Continue,
+    /// Ctrl-Z has reached only the command. The shell watches the process group of `redlock`, and
+    /// must see it stop.
+    StopOwnGroup,
+}
+
 impl Terminal {
     pub(crate) fn open() -> Self {
         Self {
@@ -36,25 +46,29 @@ impl Terminal {
         self.foreground() == Some(self.group)
     }
 
-    /// Acts on `signal`, which has stopped the command. True if the command can continue.
-    pub(crate) fn serve(&mut self, command: Pid, signal: Signal) -> bool {
+    /// Acts on `signal`, which has stopped the command.
+    pub(crate) fn serve(&mut self, command: Pid, signal: Signal) -> Reaction {
         // Do nothing unless there is a terminal and the command leads its own process group. In the
         // group of `redlock`, both processes get the terminal's signals anyway.
         if !self.exists() || getpgid(Some(command)) != Ok(command) {
-            return false;
+            return Reaction::Nothing;
         }
         let wants_it = matches!(signal, Signal::SIGTTIN | Signal::SIGTTOU);
         if wants_it && self.is_ours() {
             self.is_lent = self.give(command);
-            return self.is_lent;
+            if self.is_lent {
+                return Reaction::Continue;
+            }
+            return Reaction::Nothing;
         }
-        let is_in_background = wants_it && self.foreground() != Some(command);
-        if is_in_background || (signal == Signal::SIGTSTP && self.take_back(command)) {
-            // Stop our own process group too. The shell watches that group, not the command's, and
-            // must see the job stop.
+        if wants_it && self.foreground() != Some(command) {
+            // Stop our own process group too, and do so at once. A shell sends no SIGCONT for `fg`
+            // while it believes that the job runs.
             send_to_own_group(signal);
+        } else if signal == Signal::SIGTSTP && self.take_back(command) {
+            return Reaction::StopOwnGroup;
         }
-        false
+        Reaction::Nothing
     }
 
     /// Takes the terminal back from the command. False if the command does not have it from us.

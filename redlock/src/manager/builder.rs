@@ -273,7 +273,7 @@ impl Builder {
         };
         let peers = Peers::new(limits, guard, clock)
             .observing(self.is_observer)
-            .among(nodes.len());
+            .with_node_count(nodes.len());
         nodes.iter().for_each(|node| node.join(&peers));
         // Limit leases to the `max_ttl` that this client reports to the nodes. A restarted node is
         // kept from voting only for about the reported time, so a longer lease would be unsafe. An

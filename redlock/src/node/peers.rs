@@ -70,7 +70,7 @@ impl Peers {
     }
 
     /// Notes how many `nodes` the manager has.
-    pub(crate) fn among(self, nodes: usize) -> Self {
+    pub(crate) fn with_node_count(self, nodes: usize) -> Self {
         Self {
             is_only_node: nodes == 1,
             ..self

@@ -129,7 +129,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     fn has_room(&self) -> bool {
         !self.replay.is_due()
             && self.open.len() < self.session.limits().calls
-            && !self.is_server_supplied()
+            && !self.server_has_enough_work()
     }
 
     /// Gives up a connection that is silent although the node responds on another one. Returns the

@@ -64,7 +64,6 @@ async fn the_client_unsubscribes_from_release_notices_when_its_last_waiter_leave
     drop(guard);
 }
 
-/// A node that refused has nothing to release. A node that has not answered yet may get a release.
 /// A server confirms each channel of a subscription separately. If the client took a surplus
 /// confirmation for the response to its next call, each later call would get the response to an
 /// earlier one, such as a grant.
@@ -100,6 +99,7 @@ async fn waiting_for_several_names_does_not_shift_the_responses_to_other_request
     }
 }
 
+/// A node that refused has nothing to release. A node that has not answered yet may get a release.
 #[tokio::test]
 async fn a_contended_attempt_sends_no_release_to_the_nodes_that_rejected_it() {
     const ATTEMPTS: u64 = 50;

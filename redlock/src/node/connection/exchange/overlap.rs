@@ -14,7 +14,7 @@ use crate::error::NodeError;
 use crate::node::connection::Session;
 use crate::node::connection::calls::OpenCall;
 
-/// Into how many shares the requests are split.
+/// How many shares the requests are split into.
 const SHARES: usize = 3;
 /// Smaller calls are not worth their overhead.
 const MIN_SHARE: usize = 8;
@@ -44,7 +44,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
     ///
     /// NOTE: at least half of the requests must be in flight. The node timeout follows the time of
     /// calls, and would be too short for requests that wait behind many of them.
-    pub(super) fn is_server_supplied(&self) -> bool {
+    pub(super) fn server_has_enough_work(&self) -> bool {
         if self.open.len() < 2 || self.share().is_none() {
             return false;
         }

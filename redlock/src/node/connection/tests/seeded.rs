@@ -90,7 +90,7 @@ impl World {
         let (server, connection) = server.connect();
         let is_crowded = CROWDED_SEEDS.contains(&seed);
         if is_crowded {
-            connection.join(&peers(TTL, Duration::ZERO, RestartGuard::Off).among(1));
+            connection.join(&peers(TTL, Duration::ZERO, RestartGuard::Off).with_node_count(1));
         }
         Self {
             server,

@@ -91,7 +91,7 @@ impl Cluster {
         let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
         self.check_hosts_against(hosts.identity(), dialer);
-        self.warnings.moved();
+        self.warnings.record_move();
         Ok((hosts, entry))
     }
 

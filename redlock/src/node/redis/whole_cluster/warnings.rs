@@ -36,7 +36,7 @@ impl Warnings {
     }
 
     /// Notes that the client has moved to the cluster of its URL. The warning stays.
-    pub(super) fn moved(&self) {
+    pub(super) fn record_move(&self) {
         *self.current.lock() = [Warning::new(WarningKind::SecondHolder, MOVED)].into();
         self.log(MOVED.to_owned());
     }

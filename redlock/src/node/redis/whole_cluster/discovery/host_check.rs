@@ -51,7 +51,7 @@ impl HostCheck {
                     let snapshot = Arc::new(watched.snapshot());
                     let finding = check(Hosts::new(&seeds, Arc::clone(&dialer), snapshot)).await;
                     warnings.set_foreign_host(match &finding {
-                        Finding::Ignored(host) => Some(host),
+                        Finding::ForeignHost(host) => Some(host),
                         Finding::AllPass | Finding::Unclear => None,
                     });
                     if matches!(finding, Finding::AllPass) {
@@ -82,7 +82,7 @@ impl Drop for HostCheck {
 enum Finding {
     AllPass,
     /// This host belongs to another cluster, and the client stays with its own.
-    Ignored(Address),
+    ForeignHost(Address),
     /// A host has failed, or the client would move to the other cluster.
     Unclear,
 }
@@ -90,7 +90,7 @@ enum Finding {
 async fn check(hosts: Hosts) -> Finding {
     let found = timeout(HOST_TIMEOUT, ask_all(hosts.seeds())).await;
     let finding = found.unwrap_or(Finding::Unclear);
-    if matches!(finding, Finding::Ignored(_)) {
+    if matches!(finding, Finding::ForeignHost(_)) {
         let known = timeout(MOVE_TIMEOUT, find_known_server(&hosts)).await;
         if matches!(known, Ok(None)) {
             return Finding::Unclear;
@@ -108,7 +108,7 @@ async fn ask_all(seeds: &[Arc<Host>]) -> Finding {
         match answer {
             Ok(_) => {}
             Err(error) if identity::is_foreign(&error) => {
-                return Finding::Ignored(seeds[number].address());
+                return Finding::ForeignHost(seeds[number].address());
             }
             Err(_) => finding = Finding::Unclear,
         }

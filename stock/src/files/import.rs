@@ -24,7 +24,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use self::batches::{Batches, Found};
 use self::delivery::Booked;
 pub(crate) use self::plan::Outcome;
-use self::repeats::{ADVICE, Verdict, contradiction};
+use self::repeats::{Verdict, contradiction};
 pub(crate) use self::survey::Survey;
 use super::error::{Problem, Topic};
 use super::read::columns::Role;
@@ -146,7 +146,7 @@ impl<'a> Import<'a> {
         let checked = match self.survey.verdicts.get(&entry.line) {
             Some(Verdict::Repeat | Verdict::Similar { .. }) => return Ok(Outcome::Repeated),
             Some(&Verdict::Contradiction { other, role }) => {
-                Err(contradiction(&found.row, other, role, columns))
+                Err(contradiction(&found.row, other, role, self.file))
             }
             Some(Verdict::Total(units)) => units.give_to(&mut found.row, columns),
             None => Ok(()),
@@ -178,9 +178,9 @@ impl<'a> Import<'a> {
         let row = &entry.row()?.row;
         let units = row.quantity.or(row.expected)?;
         let cause = format!(
-            "line {first} also has {}, but differs in other cells. The quantity counts once. \
-             {ADVICE}",
-            row.name
+            "line {first} also has {}, but differs in other cells. The quantity counts once. {}",
+            row.name,
+            self.file.advice_for_repeats()
         );
         let warning = row.problem(self.file.columns(), Role::Quantity, cause);
         (units.get() > 0).then(|| warning.about(Topic::SimilarRow))

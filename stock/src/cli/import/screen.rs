@@ -39,6 +39,12 @@ impl<'a> Screen<'a> {
             "database: {database}\ncolumns: {}",
             file.columns()
         ));
+        if let Some(unread) = file.columns().list_unread() {
+            say(format_args!("unread columns: {unread}"));
+        }
+        if let Some(warehouse) = file.assumed_warehouse() {
+            say(format_args!("warehouse: {warehouse} for every row"));
+        }
         let style = ProgressStyle::with_template("{msg:9} {wide_bar} {percent:>3} %, {eta} left")?;
         let bar = ProgressBar::new(file.source().length()).with_style(style);
         let is_terminal = io::stdout().is_terminal();

@@ -12,11 +12,6 @@ use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::Row;
 
-/// The advice for rows with one SKU. Sums come last: they would sell the units of one article as
-/// another.
-pub(super) const ADVICE: &str = "If these are different articles, give each a SKU of its own. If it \
-    is one article in several places, --repeats add adds up the quantities";
-
 /// A line says that a subject has a value. Both are hashes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Claim<T> {
@@ -249,12 +244,16 @@ fn contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, Verdict)> {
 }
 
 /// The message for a [`Verdict::Contradiction`].
-pub(super) fn contradiction(row: &Row, other: u64, role: Role, columns: &Columns) -> Problem {
+pub(super) fn contradiction(row: &Row, other: u64, role: Role, file: &StockFile) -> Problem {
+    let columns = file.columns();
     let what = match role {
         Role::VariantId => "gives this SKU another variant",
         Role::Sku => "gives this variant another SKU",
         Role::ProductId => "gives this variant another product or SKU",
-        _ => &format!("has the same record with other values. {ADVICE}"),
+        _ => &format!(
+            "has the same record with other values. {}",
+            file.advice_for_repeats()
+        ),
     };
     let ids = if role == Role::Sku {
         Role::VariantId

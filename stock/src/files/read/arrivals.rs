@@ -1,9 +1,9 @@
 //! Rejects a delivery whose quantity may be a stock level or an ordered quantity, because another
 //! column has the units that arrived.
 
-use super::columns::{Columns, NamedColumn, Role};
+use super::columns::{Columns, Role};
 use super::options::Options;
-use super::quantity_words::is_number;
+use super::quantity_words::leading_units;
 use crate::files::error::shown;
 
 /// The search for such a column. One that has only text, such as dates or `yes`, does not count. An
@@ -21,9 +21,8 @@ struct Candidate {
 
 impl<'a> ArrivalSearch<'a> {
     pub(super) fn new(columns: &'a Columns, options: &Options) -> Self {
-        let is_chosen = options.column.iter().any(NamedColumn::is_quantity);
         let positions = columns.arrivals().into_iter();
-        let positions = positions.filter(|_| options.add.is_some() && !is_chosen);
+        let positions = positions.filter(|_| options.guesses_delivered_units());
         let candidate = |position| Candidate {
             position,
             has_number: false,
@@ -38,7 +37,7 @@ impl<'a> ArrivalSearch<'a> {
     pub(super) fn add(&mut self, cells: &[&str]) {
         for candidate in &mut self.candidates {
             let cell = cells.get(candidate.position).copied().unwrap_or_default();
-            candidate.has_number |= has_units(cell);
+            candidate.has_number |= leading_units(cell).is_some();
             candidate.has_text |= cell.contains(char::is_alphanumeric);
         }
     }
@@ -50,17 +49,14 @@ impl<'a> ArrivalSearch<'a> {
             .find(|it| it.has_number || !it.has_text)?
             .position;
         let headers = self.columns.headers();
+        let guessed = self.columns.position(Role::Quantity)?;
+        let quantity = shown(&headers[guessed]);
         Some(format!(
-            "{} would be added to the stock, but {} may have what arrived: {}",
-            shown(&headers[self.columns.position(Role::Quantity)?]),
+            "{quantity} would be added to the stock, but {} may have what arrived: {}. If \
+             {quantity} has what arrived, and not a stock level or what was ordered, use {}",
             shown(&headers[position]),
-            self.columns.advice_for_arrival(position)
+            self.columns.advice_for_arrival(position),
+            self.columns.any_flag(Role::Quantity, guessed)
         ))
     }
-}
-
-/// True for `12`, `12 pcs`, `12pcs` and `12 of 20`, but not for `12 Dec 2026`.
-fn has_units(cell: &str) -> bool {
-    let count = cell.split(" of ").next().unwrap_or_default();
-    is_number(count.trim_end_matches(char::is_alphabetic).trim_end())
 }

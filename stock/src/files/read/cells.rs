@@ -12,7 +12,7 @@ use super::escape::sku_of;
 use super::file::StockFile;
 use super::number::{NumberError, has_plus, may_be_rounded, whole_number};
 use super::options::Negative;
-use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of};
+use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of, leading_units};
 use super::rows::{Entry, Name, Row, Share};
 use super::sku_lists;
 use super::sums::{self, Sum};
@@ -32,6 +32,11 @@ const SETS_COUNT: &str = "this sets the count to the number, and does not add it
     delivery, use --add ID";
 
 const NO_DELIVERY: &str = "no quantity; enter how many units have arrived, or 0";
+
+const SHORTFALL: &str = "this column is not read. If the row's quantity includes these units, they \
+    go on sale: subtract them, or name another column with --column quantity=HEADER";
+
+const KEEPS_STOCK: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
 
 const ROUNDED: &str = "the number lacks its last digits, which are read as zeros; if a spreadsheet \
     has rounded it, format the column as plain numbers";
@@ -221,13 +226,25 @@ impl<'a> Cells<'a> {
         let rounded = positions.into_iter();
         let rounded = rounded.filter(|position| may_be_rounded(self.text(*position)));
         warnings.extend(rounded.map(|position| self.problem(position, ROUNDED)));
+        if row.quantity.is_some_and(|quantity| quantity.get() > 0) {
+            warnings.extend(self.shortfalls());
+        }
         warnings
+    }
+
+    /// Warnings about the missing or damaged units of a delivery's row.
+    fn shortfalls(&self) -> impl Iterator<Item = Problem> {
+        let positions = self.columns.shortfalls.iter().map(|at| Some(*at));
+        let is_nonzero = |units: &str| units.contains(|digit| ('1'..='9').contains(&digit));
+        positions
+            .filter(move |position| leading_units(self.text(*position)).is_some_and(is_nonzero))
+            .map(|position| self.problem(position, SHORTFALL))
     }
 
     fn warehouse(&self) -> Result<Id, Problem> {
         let position = self.position(Role::Warehouse);
         let text = self.text(position);
-        if let Some(id) = self.given_warehouse(text) {
+        if let Some(id) = self.file.options.warehouse_named(text) {
             return Ok(id);
         }
         if position.is_some() && text.is_empty() {
@@ -242,17 +259,10 @@ impl<'a> Cells<'a> {
         Ok(self.id(Role::Warehouse)?.unwrap_or_default())
     }
 
-    /// The number that a flag gives to this warehouse.
-    fn given_warehouse(&self, text: &str) -> Option<Id> {
-        let name = text.to_lowercase();
-        let mut warehouses = self.file.options.warehouse.iter();
-        Some(warehouses.rfind(|named| named.name == name)?.id)
-    }
-
     fn is_unnumbered(&self, warehouse: &str) -> bool {
         let number = whole_number(warehouse, None);
         let is_name = matches!(number, Err(NumberError::Text | NumberError::Fraction));
-        is_name && !warehouse.is_empty() && self.given_warehouse(warehouse).is_none()
+        is_name && !warehouse.is_empty() && self.file.options.warehouse_named(warehouse).is_none()
     }
 
     fn sku(&self) -> Result<Option<Sku>, Problem> {
@@ -292,6 +302,11 @@ impl<'a> Cells<'a> {
             Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
             Err(NumberError::Negative) if !self.is_delivery() => {
                 return Err(self.problem(position, NEGATIVE));
+            }
+            Err(error @ NumberError::Text)
+                if !self.is_delivery() && position == self.position(Role::Quantity) =>
+            {
+                return Err(self.problem(position, format_args!("{error}; {KEEPS_STOCK}")));
             }
             Err(error) => return Err(self.problem(position, error)),
         };

@@ -3,12 +3,13 @@
 mod headers;
 mod hints;
 mod named;
+mod unread;
 
 use std::fmt;
 
 use self::headers::{
     AVAILABLE, COMMITTED, COUNTS, EXPECTED, FALLBACK_LEVELS, FALLBACK_SKUS, LEVELS, OF_EXPORT,
-    ONLY_OF_EXPORT, PLACES, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
+    ONLY_OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
 };
 pub(crate) use self::named::NamedColumn;
 use super::quantity_words::is_number;
@@ -95,6 +96,8 @@ pub(crate) struct Columns {
     pub(super) tracker: Option<(usize, &'static str)>,
     /// The columns that may have warehouses, if none is read and the user has not said so.
     pub(super) unread_places: Vec<usize>,
+    /// The columns of a delivery that count missing or damaged units.
+    pub(super) shortfalls: Vec<usize>,
 }
 
 impl Columns {
@@ -110,6 +113,7 @@ impl Columns {
             on_hand: None,
             tracker: None,
             unread_places: Vec::new(),
+            shortfalls: Vec::new(),
         };
         columns.committed = columns.with_header(COMMITTED);
         if let Err(cause) = columns.assign(named) {
@@ -117,10 +121,11 @@ impl Columns {
         }
         let is_named = named.iter().any(|named| named.role == Role::Warehouse);
         if !is_named && columns.position(Role::Warehouse).is_none() {
-            columns.unread_places = columns.with_header(PLACES);
+            columns.unread_places = columns.find_places();
         }
         if work == Work::Delivery {
             columns.committed.clear();
+            columns.shortfalls = columns.find_shortfalls();
             return Ok(columns);
         }
         if columns.reads_available_units() {

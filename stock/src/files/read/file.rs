@@ -7,11 +7,12 @@ use super::columns::{Columns, NamedColumn, Role};
 use super::header::Header;
 use super::number::{Decimal, proven_decimal};
 use super::options::Options;
-use super::places::PlaceSearch;
+use super::places::{PlaceSearch, UnreadPlaces};
 use super::source::Source;
 use super::table::Table;
 use super::unnamed::NameSearch;
-use crate::files::error::FileError;
+use crate::domain::operation::Id;
+use crate::files::error::{FileError, shown};
 
 /// A file that is ready to be read.
 #[derive(Debug)]
@@ -26,8 +27,7 @@ pub(crate) struct StockFile {
     pub(crate) rows: usize,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
-    /// The warning about a column of several places that is not read.
-    unread_places: Option<String>,
+    unread_places: Vec<UnreadPlaces>,
 }
 
 impl StockFile {
@@ -51,13 +51,16 @@ impl StockFile {
             decimals: HashMap::new(),
             rows: 0,
             naming_advice: String::new(),
-            unread_places: None,
+            unread_places: Vec::new(),
         };
         file.measure()?;
-        match file.unread_places.take_if(|_| options.add.is_some()) {
-            Some(cause) => Err(FileError::UnreadPlaces(cause)),
-            None => Ok(file),
+        if let Some(places) = file.unread_places.first()
+            && options.add.is_some()
+            && file.columns().surely_has_warehouses(places.position)
+        {
+            return Err(FileError::UnreadPlaces(places.warning(file.columns())));
         }
+        Ok(file)
     }
 
     pub(crate) fn source(&self) -> &Source {
@@ -68,10 +71,40 @@ impl StockFile {
         &self.header.columns
     }
 
+    /// The warehouse of every row, if no column has warehouses.
+    pub(crate) fn assumed_warehouse(&self) -> Option<Id> {
+        let has_column = self.columns().position(Role::Warehouse).is_some();
+        (!has_column).then(|| self.options.warehouse_named("").unwrap_or_default())
+    }
+
     /// The warnings about the whole file.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        let header = self.header.warning();
-        header.into_iter().chain(self.unread_places.clone())
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let columns = self.columns();
+        let mut warnings = Vec::from_iter(self.header.warning());
+        warnings.extend(
+            self.unread_places
+                .iter()
+                .map(|places| places.warning(columns)),
+        );
+        if self.options.guesses_delivered_units() {
+            warnings.extend(columns.warning_about_level());
+        }
+        warnings
+    }
+
+    /// The advice for rows with one SKU. Sums come last, because they would sell the units of one
+    /// item or place as those of another.
+    pub(crate) fn advice_for_repeats(&self) -> String {
+        let advice = "If these are different articles, give each a SKU of its own. If it is one \
+            article in several places, --repeats add adds up the quantities";
+        let Some(&UnreadPlaces { position, .. }) = self.unread_places.first() else {
+            return advice.to_owned();
+        };
+        format!(
+            "If the column {} has warehouses, read it with {}. {advice}",
+            shown(&self.columns().headers()[position]),
+            self.columns().any_flag(Role::Warehouse, position)
+        )
     }
 
     /// The decimal mark of the column at this position, if it is known.
@@ -118,7 +151,7 @@ impl StockFile {
             return Err(FileError::Header { line, cause });
         }
         self.naming_advice = names.into_advice();
-        self.unread_places = places.into_warning();
+        self.unread_places = places.into_found();
         Ok(())
     }
 }

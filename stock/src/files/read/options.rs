@@ -67,6 +67,17 @@ impl Options {
         }
     }
 
+    /// Whether the file is a delivery whose column of quantities the user has not named.
+    pub(super) fn guesses_delivered_units(&self) -> bool {
+        self.add.is_some() && !self.column.iter().any(NamedColumn::is_quantity)
+    }
+
+    /// The number that `--warehouse` gives to this name, which is empty for rows without one.
+    pub(super) fn warehouse_named(&self, name: &str) -> Option<Id> {
+        let name = name.to_lowercase();
+        Some(self.warehouse.iter().rfind(|named| named.name == name)?.id)
+    }
+
     /// Whether the rows of one record are added up.
     pub(crate) fn sums_rows(&self) -> bool {
         self.add.is_some() || self.repeats == Repeats::Add

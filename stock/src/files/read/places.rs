@@ -1,54 +1,66 @@
-//! Warns of a column of places that is not read as the warehouse.
+//! Finds columns of places that are not read as the warehouse.
 
 use super::columns::{Columns, Role};
 use crate::files::error::shown;
 
-/// The search for two different places in such a column. A file with one place needs no warehouse.
+/// An unread column with several places. A file with only one place needs no warehouse.
+#[derive(Debug)]
+pub(super) struct UnreadPlaces {
+    pub(super) position: usize,
+    /// Its first two different places.
+    examples: Vec<String>,
+}
+
+/// The search for such columns.
 pub(super) struct PlaceSearch<'a> {
     columns: &'a Columns,
-    /// The position of each such column, with its first place.
-    firsts: Vec<(usize, Option<String>)>,
-    warning: Option<String>,
+    candidates: Vec<UnreadPlaces>,
 }
 
 impl<'a> PlaceSearch<'a> {
     pub(super) fn new(columns: &'a Columns) -> Self {
-        let firsts = columns.unread_places.iter().map(|at| (*at, None));
+        let candidates = columns.unread_places.iter().map(|&position| UnreadPlaces {
+            position,
+            examples: Vec::new(),
+        });
         Self {
             columns,
-            firsts: firsts.collect(),
-            warning: None,
+            candidates: candidates.collect(),
         }
     }
 
     pub(super) fn add(&mut self, cells: &[&str]) {
-        if self.warning.is_some() || cells == self.columns.headers() {
+        if cells == self.columns.headers() {
             return;
         }
-        for (position, first) in &mut self.firsts {
-            let Some(place) = cells.get(*position).filter(|place| !place.is_empty()) else {
-                continue;
-            };
-            let first = first.get_or_insert_with(|| (*place).to_owned());
-            if first != place && first.to_lowercase() != place.to_lowercase() {
-                self.warning = Some(warning(self.columns, *position, [first, place]));
-                return;
+        for UnreadPlaces { position, examples } in &mut self.candidates {
+            let place = cells.get(*position).copied().unwrap_or_default();
+            let differs =
+                |known: &String| known != place && known.to_lowercase() != place.to_lowercase();
+            if examples.len() < 2
+                && self.columns.is_place(*position, place)
+                && examples.iter().all(differs)
+            {
+                examples.push(place.to_owned());
             }
         }
     }
 
-    pub(super) fn into_warning(self) -> Option<String> {
-        self.warning
+    pub(super) fn into_found(mut self) -> Vec<UnreadPlaces> {
+        self.candidates.retain(|column| column.examples.len() > 1);
+        self.candidates
     }
 }
 
-fn warning(columns: &Columns, position: usize, places: [&str; 2]) -> String {
-    let [first, second] = places.map(shown);
-    let flag = columns.flag(Role::Warehouse, position);
-    format!(
-        "the column {} has several places, such as {first} and {second}, but is not read as the \
-         warehouse. Read it with {}, or ignore it with --column warehouse=",
-        shown(&columns.headers()[position]),
-        flag.as_deref().unwrap_or("--column warehouse=HEADER")
-    )
+impl UnreadPlaces {
+    pub(super) fn warning(&self, columns: &Columns) -> String {
+        let examples = Vec::from_iter(self.examples.iter().map(|place| shown(place)));
+        format!(
+            "the column {} has several places, such as {}, but is not read as the warehouse. Read \
+             it with {}, or ignore it with --column warehouse=",
+            shown(&columns.headers()[self.position]),
+            examples.join(" and "),
+            columns.any_flag(Role::Warehouse, self.position)
+        )
+    }
 }

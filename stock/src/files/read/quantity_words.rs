@@ -18,6 +18,13 @@ pub(super) fn is_number(text: &str) -> bool {
     whole_number(text, None) != Err(NumberError::Text)
 }
 
+/// Finds `12` in `12`, `12 pcs`, `12pcs` and `12 of 20`, but not in `12 Dec 2026`.
+pub(super) fn leading_units(cell: &str) -> Option<&str> {
+    let count = cell.split(" of ").next().unwrap_or_default();
+    let count = count.trim_end_matches(char::is_alphabetic).trim_end();
+    is_number(count).then_some(count)
+}
+
 pub(super) fn is_one_of(text: &str, words: &[&str]) -> bool {
     words.iter().any(|word| word.eq_ignore_ascii_case(text))
 }

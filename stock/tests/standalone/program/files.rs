@@ -8,6 +8,7 @@ mod products;
 mod rules;
 mod shapes;
 mod systems;
+mod unread;
 mod warnings;
 
 use std::process::Stdio;

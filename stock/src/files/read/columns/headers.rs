@@ -7,8 +7,10 @@ use crate::files::read::escape::INVISIBLE;
 pub(super) const SKUS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSES: &[&str] = &["warehouse", "warehouseid", "sourcecode", "location"];
 
-/// Other headers of warehouses, such as Zoho's. Such a column gets a warning, and is read only with
-/// `--column`.
+/// Other headers of warehouses, such as Zoho's. Such a column is read only with `--column`.
+///
+/// NOTE: several places in such a column stop a delivery, so a further header would break scripts.
+/// Add it to [`PLACE_WORDS`], which only cause a warning.
 pub(super) const PLACES: &[&str] = &[
     "warehousename",
     "warehousecode",
@@ -18,6 +20,27 @@ pub(super) const PLACES: &[&str] = &[
     "inventorylocation",
     "stocklocation",
 ];
+
+/// Words for a place, anywhere in a header.
+const PLACE_WORDS: &str = "warehouse whse location store shop branch site destination depot outlet \
+    facility shipto deliverto";
+
+/// Endings that can be joined to such a word, as in `storeid`.
+const PLACE_ENDINGS: [&str; 6] = ["", "s", "name", "code", "id", "no"];
+
+/// Words that make such a header mean something else, as in `Store price` or `Bin location`.
+const NO_PLACES: &str = "price cost qty quantity units count available hand date url category view \
+    enabled bin shelf aisle rack";
+
+/// Words for units that have not arrived.
+const MISSING_UNITS: &str =
+    "backorder backorders backordered bo cancel cancelled canceled missing shortage";
+
+/// Words for units that have arrived, but cannot be sold.
+const DAMAGED_UNITS: &str = "damage damaged damages broken defective rejected";
+
+/// Words that make such a header mean something else, as in WooCommerce's `Backorders allowed?`.
+const NO_UNITS: &str = "allow allowed date id code reason price cost value amount";
 
 /// Units that were counted. Beside such a column, a level is the stock before the count.
 pub(super) const COUNTS: &[&str] = &["counted", "onhandnew"];
@@ -147,9 +170,8 @@ pub(super) fn may_have_units(header: &str) -> bool {
 pub(super) fn arrival_rank(header: &str) -> Option<usize> {
     // `Received to date` is a number of units.
     let text = spaced(header).replace(" to date ", " ");
-    let has = |word| text.contains(&format!(" {word} "));
     let ends_with = |word| text.ends_with(&format!(" {word} "));
-    if NO_ARRIVALS.split(' ').any(has) || NO_ARRIVALS_AT_END.split(' ').any(ends_with) {
+    if has_any(&text, NO_ARRIVALS) || NO_ARRIVALS_AT_END.split(' ').any(ends_with) {
         return None;
     }
     let has_units = UNITS.iter().any(|word| text.contains(word));
@@ -158,6 +180,44 @@ pub(super) fn arrival_rank(header: &str) -> Option<usize> {
         let is_negated = text.contains(&format!(" un{stem}"));
         (is_named || has_units && text.contains(&format!(" {stem}"))) && !is_negated
     })
+}
+
+/// Whether a column may name the place that each row is for. A header such as `Store 12`,
+/// `Warehouse Stock` or `Low stock [Store]` has a figure for one place instead.
+pub(super) fn may_name_places(header: &str) -> bool {
+    let before_brackets = header.split(" [").next().unwrap_or_default();
+    let text = spaced(before_brackets);
+    let last = text.split_whitespace().last().unwrap_or_default();
+    let is_figure = ["stock", "inventory"].contains(&last) || last.parse::<u32>().is_ok();
+    let text = text
+        .replace(" ship to ", " shipto ")
+        .replace(" deliver to ", " deliverto ");
+    let has_place = |ending: &&str| {
+        let mut words = text.split(' ').filter_map(|word| word.strip_suffix(ending));
+        words.any(|word| PLACE_WORDS.split(' ').any(|place| place == word))
+    };
+    !is_figure && !has_any(&text, NO_PLACES) && PLACE_ENDINGS.iter().any(has_place)
+}
+
+/// Whether a column counts missing or damaged units that the column `quantity` may include. Units
+/// that have arrived include no missing ones, and accepted units include no damaged ones either.
+pub(super) fn is_shortfall(header: &str, quantity: &str) -> bool {
+    let text = spaced(header)
+        .replace(" back order", " backorder")
+        .replace(" b o ", " bo ");
+    let is_included = match arrival_rank(quantity) {
+        None => has_any(&text, MISSING_UNITS) || has_any(&text, DAMAGED_UNITS),
+        Some(0) => false,
+        Some(_) => has_any(&text, DAMAGED_UNITS),
+    };
+    is_included && !has_any(&text, NO_UNITS)
+}
+
+/// Whether a text of [`spaced`] has one of these words.
+fn has_any(text: &str, words: &str) -> bool {
+    words
+        .split(' ')
+        .any(|word| text.contains(&format!(" {word} ")))
 }
 
 /// Makes ` qty recd ` of `QtyRec'd`, `qty_recd` and `Qty. Recd`.

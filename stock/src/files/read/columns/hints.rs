@@ -26,6 +26,12 @@ impl Columns {
         Some(format!("--column {value}"))
     }
 
+    /// Like [`flag`](Self::flag), but with a placeholder for a header that would need escapes.
+    pub(in crate::files::read) fn any_flag(&self, role: Role, position: usize) -> String {
+        let flag = self.flag(role, position);
+        flag.unwrap_or_else(|| format!("--column {}=HEADER", role.name()))
+    }
+
     /// Says how to read only the available units. `None` if no column can have them.
     pub(crate) fn advice_for_available_units(&self) -> Option<String> {
         if let Some(&position) = self.with_header(AVAILABLE).first() {
@@ -88,13 +94,25 @@ impl Columns {
 
     /// Says how to read the units of a delivery from this column.
     pub(in crate::files::read) fn advice_for_arrival(&self, position: usize) -> String {
-        let flag = self.flag(Role::Quantity, position);
         format!(
             "if {} has the units that this delivery adds, use {}. If it has something else, such \
-             as a running total, name another column",
+             as a date or a running total, name another column",
             shown(&self.headers[position]),
-            flag.as_deref().unwrap_or("--column quantity=HEADER")
+            self.any_flag(Role::Quantity, position)
         )
+    }
+
+    /// The warning for a delivery whose quantity was recognized by a header such as `Stock`. Of the
+    /// recognized headers, only `Quantity` and `Qty` do not mean a stock level.
+    pub(in crate::files::read) fn warning_about_level(&self) -> Option<String> {
+        let position = self.position(Role::Quantity)?;
+        (!self.quantity_is_one_of(&["quantity", "qty"])).then(|| {
+            format!(
+                "{} usually means a stock level, but this delivery adds it to the stock. Name the \
+                 units that have arrived with --column quantity=HEADER, even if they are in this column",
+                shown(&self.headers[position])
+            )
+        })
     }
 
     /// What to do about a file without a column of quantities. A delivery is offered no stock

@@ -131,7 +131,7 @@ async fn a_delivery_import_fails_until_its_warehouse_column_is_mapped_or_ignored
 }
 
 #[tokio::test]
-async fn a_delivery_with_a_column_of_received_units_offers_only_that_column() {
+async fn a_delivery_with_a_column_of_received_units_offers_that_column_first() {
     for (headers, cells, other, received) in [
         ("Stock,Received", "40,12", "Stock", "Received"),
         ("Qty,Received", "400,12", "Qty", "Received"),
@@ -158,9 +158,12 @@ async fn a_delivery_with_a_column_of_received_units_offers_only_that_column() {
         let file = format!("SKU,{headers}\nMUG,{cells}\n");
         let said = book(&shop, "7", &file, &[]).await;
         let choice = format!("quantity={received}");
-        said.complains("stock: ", &format!("--column {choice}"))
-            .complains("stock: ", &format!("`{other}`"));
-        assert_eq!(said.errors.matches("--column").count(), 1, "{said:?}");
+        said.complains("stock: ", &format!("`{other}`"));
+        let offers = Vec::from_iter(said.errors.split("--column ").skip(1));
+        assert!(offers[0].starts_with(&choice), "{said:?}");
+        // The second offer is the column that would have been used, if there is only one.
+        let is_guess = |offer: &&str| offer.contains(&format!("quantity={other}"));
+        assert!(offers[1..].iter().all(is_guess), "{said:?}");
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
         book(&shop, "7", &file, &["--column", &choice])
             .await
@@ -170,6 +173,9 @@ async fn a_delivery_with_a_column_of_received_units_offers_only_that_column() {
     let shop = shop().await;
     let said = book(&shop, "7", "SKU,Available\nMUG,40\n", &[]).await;
     said.complains("stock: ", "--column quantity=HEADER");
+    let said = book(&shop, "7", "sku,quantity,Shipped\nMUG,5,20261230\n", &[]).await;
+    said.complains("stock: ", "--column quantity=Shipped")
+        .complains("stock: ", "--column quantity=quantity");
     for cell in ["", "12pcs", "12 of 400"] {
         let file = format!("SKU,Qty,Received on delivery\nMUG,400,{cell}\n");
         let said = book(&shop, "7", &file, &[]).await;

@@ -83,3 +83,19 @@ async fn an_import_reads_negative_quantities_as_zero_only_with_the_negative_flag
         .await;
     said.is(0, "line 2: reset `A` in warehouse 0 from 3 to 0");
 }
+
+#[tokio::test]
+async fn a_count_with_text_for_a_quantity_says_that_an_empty_cell_changes_nothing() {
+    let shop = Shop::sqlite();
+    let hint = "an empty cell leaves the item unchanged";
+    let said = shop.import("sku,qty\nTEA,-\n", &[]).await;
+    said.complains("invalid: line 2", hint);
+    for (file, flags) in [
+        ("sku,qty\nTEA,-\n", &["--add", "7"][..]),
+        ("sku,qty,expected\nTEA,1,-\n", &[]),
+    ] {
+        let said = shop.import(file, flags).await;
+        said.complains("invalid: line 2", "expected digits");
+        assert!(!said.errors.contains(hint), "{said:?}");
+    }
+}

@@ -1,0 +1,67 @@
+//! The columns that an import does not read. It names them, because one of them may change what the
+//! quantities mean.
+
+use super::headers::{PLACES, is_shortfall, may_name_places};
+use super::{Columns, Role};
+use crate::files::error::shown;
+use crate::files::read::quantity_words::may_be_units;
+
+/// How many unread columns are listed, unless more of them may get a warning.
+const MAX_LISTED: usize = 10;
+
+/// How many columns are checked for each kind of warning.
+const MAX_CHECKED: usize = 20;
+
+impl Columns {
+    /// Lists the unread columns, starting with all that may get a warning. `None` if there are
+    /// none.
+    pub(crate) fn list_unread(&self) -> Option<String> {
+        let mut listed = [&self.unread_places[..], &self.shortfalls].concat();
+        let others = Vec::from_iter(self.unread().filter(|at| !listed.contains(at)));
+        let room = MAX_LISTED.saturating_sub(listed.len()).min(others.len());
+        listed.extend(&others[..room]);
+        let headers = Vec::from_iter(listed.iter().map(|at| shown(&self.headers[*at])));
+        let list = match others.len() - room {
+            0 => headers.join(", "),
+            left_out => format!("{} and {left_out} more", headers.join(", ")),
+        };
+        (!listed.is_empty()).then_some(list)
+    }
+
+    /// Whether this header certainly means a warehouse, unlike `Store` or `Ship To`.
+    pub(in crate::files::read) fn surely_has_warehouses(&self, position: usize) -> bool {
+        PLACES.contains(&self.simplified[position].as_str())
+    }
+
+    /// Whether a cell in one of the columns of [`find_places`](Self::find_places) names a place.
+    /// Beside `--column available=`, a column such as `Depot` may have another location's units.
+    pub(in crate::files::read) fn is_place(&self, position: usize, cell: &str) -> bool {
+        let may_have_units = self.is_named_available && !self.surely_has_warehouses(position);
+        !(cell.is_empty() || may_have_units && may_be_units(cell))
+    }
+
+    /// The unread columns that may have warehouses, the certain ones first.
+    pub(super) fn find_places(&self) -> Vec<usize> {
+        let is_likely =
+            |at: &usize| !self.surely_has_warehouses(*at) && may_name_places(&self.headers[*at]);
+        let certain = self.with_header(PLACES).into_iter();
+        let all = certain.chain(self.unread().filter(is_likely));
+        all.take(MAX_CHECKED).collect()
+    }
+
+    /// The unread columns of a delivery that count units which its quantity may wrongly include.
+    pub(super) fn find_shortfalls(&self) -> Vec<usize> {
+        let position = self.position(Role::Quantity);
+        let quantity = position.map_or("", |at| &self.headers[at]);
+        let found = self
+            .unread()
+            .filter(|at| is_shortfall(&self.headers[*at], quantity));
+        found.take(MAX_CHECKED).collect()
+    }
+
+    fn unread(&self) -> impl Iterator<Item = usize> {
+        let is_read =
+            |at: usize| self.positions.contains(&Some(at)) || self.committed.contains(&at);
+        (0..self.headers.len()).filter(move |at| !self.headers[*at].is_empty() && !is_read(*at))
+    }
+}

@@ -1,0 +1,154 @@
+//! What an import says about the columns that it does not read.
+
+use crate::support::files::{Shop, levels};
+
+const DELIVERY: [&str; 2] = ["--add", "7"];
+
+#[tokio::test]
+async fn an_import_names_its_unread_columns_and_the_warehouse_that_it_assumes() {
+    let shop = Shop::sqlite();
+    for flags in [&[][..], &DELIVERY] {
+        let said = shop.import("sku,quantity\nMUG,12\n", flags).await;
+        said.is_clean().is(0, "warehouse: 0 for every row");
+        assert!(!said.out.contains("unread"), "{said:?}");
+    }
+    let file = "Name,SKU,,Qty,Lager,\nMug,MUG,,12,Nord,\n";
+    shop.import(file, &["--warehouse", "3"])
+        .await
+        .is_clean()
+        .is(0, "unread columns: `Name`, `Lager`")
+        .is(0, "warehouse: 3 for every row");
+    let flags = ["--column=warehouse=Lager", "--warehouse=Nord=1"];
+    let said = shop.import(file, &flags).await;
+    said.is_clean().is(0, "unread columns: `Name`");
+    assert!(!said.out.contains("every row"), "{said:?}");
+}
+
+#[tokio::test]
+async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_warnings() {
+    let others = String::from_iter((1..=3_000).map(|number| format!("\x1b[2J\u{202e}{number},")));
+    let cells = ",".repeat(3_000);
+    let file =
+        format!("SKU,Qty,{others}Damaged,Site\nMUG,12,{cells}1,North\nTEE,5,{cells}0,South\n");
+    let said = Shop::sqlite().import(file, &DELIVERY).await;
+    let list = said.out.lines().find(|line| line.starts_with("unread"));
+    let list = list.unwrap();
+    let start = r"unread columns: `Site`, `Damaged`, `\u{1b}[2J\u{202e}1`, ";
+    assert!(list.starts_with(start), "{list}");
+    assert!(list.ends_with("8` and 2992 more"), "{list}");
+    said.has_messages(2);
+    assert!(!(said.out + &said.errors).contains(['\x1b', '\u{202e}']));
+}
+
+#[tokio::test]
+async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
+    let shop = Shop::sqlite();
+    let file = |header| format!("SKU,Qty,{header}\nMUG,12,North\nMUG,5,South\n");
+    for header in [
+        "Destination",
+        "Store",
+        "Branch",
+        "Site",
+        "Ship To",
+        "SHIPTO",
+        "Ship-to name",
+        "Deliver To",
+        "Store #",
+        "storeid",
+        "Receiving Warehouse",
+        "DestinationSite",
+        "Stock site",
+    ] {
+        let said = shop.import(file(header), &DELIVERY).await;
+        let start = format!("warning: the column `{header}`");
+        said.complains(&start, &format!("warehouse={header}"))
+            .complains(&start, "--column warehouse=")
+            .is(
+                0,
+                "line 2: create `MUG` in warehouse 0 and add 17, from 0 to 17",
+            );
+    }
+    for header in [
+        "Website",
+        "Allocation",
+        "Store price",
+        "Warehouse Qty",
+        "Warehouse Stock",
+        "Low stock [Store]",
+        "Bin Location",
+        "Store 12",
+        "Ship Date",
+    ] {
+        shop.import(file(header), &DELIVERY).await.is_clean();
+    }
+    let both = "SKU,Qty,Store,Warehouse Name\nMUG,12,North,A\nMUG,5,South,A\nMUG,1,South,B\n";
+    let said = shop.import(both, &DELIVERY).await;
+    said.complains("stock: ", "the column `Warehouse Name`");
+}
+
+#[tokio::test]
+async fn a_count_of_several_stores_names_their_column_before_it_offers_to_add_them_up() {
+    for (south, kind) in [(5, "invalid: line 2"), (12, "warning: line 3")] {
+        let file = format!("SKU,Qty,Store\nMUG,12,North\nMUG,{south},South\n");
+        let said = Shop::sqlite().import(file, &[]).await;
+        let message = said.errors.lines().find(|line| line.starts_with(kind));
+        let (first, _) = message.unwrap().split_once("--repeats add").unwrap();
+        assert!(first.contains("--column warehouse=Store"), "{said:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
+    let shop = Shop::sqlite();
+    let file = |header| format!("SKU,{header}\nMUG,12,7\nTEE,5,0\nCAP,3,\nPEN,0,4\nHAT,2,0 of 2\n");
+    for header in [
+        "Backorder",
+        "Damaged",
+        "Cancelled",
+        "Qty Canceled",
+        "Back Ordered",
+        "B/O",
+        "qty_rejected",
+    ] {
+        let said = shop.import(file(format!("Qty,{header}")), &DELIVERY).await;
+        let start = format!("warning: line 2, column `{header}`, value `7`");
+        said.complains(&start, "go on sale").has_messages(1);
+        assert!(!said.errors.contains("rows"), "{said:?}");
+        shop.import(file(format!("Qty,{header}")), &[])
+            .await
+            .is_clean();
+    }
+    for (quantity, other, warnings) in [
+        ("Qty", "Backorders allowed?", 0),
+        ("Qty", "Cancel date", 0),
+        ("Received", "Backorder", 0),
+        ("Received", "Damaged", 1),
+        ("Accepted", "Damaged", 0),
+    ] {
+        let flags = ["--add=7", &format!("--column=quantity={quantity}")];
+        let said = shop
+            .import(file(format!("{quantity},{other}")), &flags)
+            .await;
+        said.has_messages(warnings);
+    }
+    let summed = "SKU,Quantity,Backorder\nMUG,1,0\nMUG,11,7\n";
+    let said = shop.apply_with(summed, &DELIVERY).await;
+    said.complains("warning: line 3", "go on sale");
+    assert_eq!(said.status, Some(0));
+    assert_eq!(shop.levels().await, levels(&[("MUG", 12)]));
+}
+
+#[tokio::test]
+async fn a_delivery_warns_if_its_quantity_is_guessed_from_the_header_of_a_stock_level() {
+    let shop = Shop::sqlite();
+    for header in ["Stock", "On hand", "Variant Inventory Qty", "inventory"] {
+        let file = format!("SKU,{header},Order Qty\nMUG,40,12\n");
+        shop.import(&file, &DELIVERY)
+            .await
+            .is(0, "unread columns: `Order Qty`")
+            .complains(&format!("warning: `{header}`"), "stock level");
+        let flags = ["--add=7", &format!("--column=quantity={header}")];
+        shop.import(&file, &flags).await.is_clean();
+        shop.import(&file, &[]).await.is_clean();
+    }
+}

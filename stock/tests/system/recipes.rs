@@ -246,3 +246,24 @@ async fn a_guests_unit_in_another_warehouse_is_merged_into_the_customers_cart() 
         0
     );
 }
+
+#[test]
+fn the_stock_is_right_after_the_open_orders_of_a_move_are_paid_shipped_and_counted() {
+    const LATER: &str = r#"$ post /v1/orders/31/reserve '{"request_id": "31-paid", "lines": [{"sku": "CUP", "quantity": 4}]}'
+{"records":[{…"stock":100,"available_stock":90,"locked_stock":0,"reserved_stock":10,…}]} 200
+$ post /v1/orders/30/deduct '{"request_id": "30-parcel"}'
+{"records":[{…"stock":94,"available_stock":90,…}]} 200
+$ printf 'sku,counted\nCUP,94\n' | stock import - --apply
+…0 created, 0 reset, 1 unchanged
+$ post /v1/orders/31/deduct '{"request_id": "31-parcel"}'
+{"records":[{…"stock":90,"available_stock":90,"locked_stock":0,"reserved_stock":0,…}]} 200
+$ stock check
+"#;
+    let mut page = Document::read("stock/docs/recipes.md");
+    // The first block starts the service, and the second moves in.
+    page.blocks.truncate(2);
+    page.blocks[1].text.push_str(LATER);
+    let port = Port::draw().unwrap();
+    let here = format!(":{}", port.number());
+    page.run(&shell_with_stock(&port), &[(":8080", &here)]);
+}

@@ -147,6 +147,42 @@ async fn a_payment_uses_the_warehouses_in_which_its_order_lines_were_locked(subj
     assert_eq!(keys_of(&paid), [a, b]);
 }
 
+/// The lock in `middle` makes up for the unit that expired in `far`, and not for a later loss.
+#[apply(on_every_repository)]
+async fn a_late_payment_reclaims_units_where_they_expired_and_were_not_replaced(subject: &Subject) {
+    let repository = subject.repository();
+    let [near, middle, far] = make_in_warehouses(repository, [5; 3]).await;
+    let order = Order::new(subject);
+    order
+        .place(&[line_in(&[near], 1), line_in(&[far], 1)])
+        .await;
+    order.expire(far).await;
+    order.place(&[line_in(&[middle], 1)]).await;
+    order.expire(near).await;
+
+    let pay = order.request_with(Verb::Reserve, &[line_in(&[near], 2).warehouses([])]);
+    let paid = repository.apply_order(pay).await.expect("paid");
+    assert_eq!(keys_of(&paid), [middle, near, near]);
+}
+
+/// A payment without lines is rejected for as long as the order has lost units, and no longer.
+#[apply(on_every_repository)]
+async fn an_order_counts_as_expired_until_late_payments_reclaim_all_its_units(subject: &Subject) {
+    let repository = subject.repository();
+    let [near, far] = two_records(subject, 5).await;
+    let [other_item] = make_in_warehouses(repository, [5]).await;
+    let order = Order::new(subject);
+    let lines = [line_in(&[near], 2), line_in(&[other_item], 1)];
+    order.place(&lines).await;
+    order.expire(near).await;
+    for key in [near, far] {
+        assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
+        let pay = order.request_with(Verb::Reserve, &[line_in(&[key], 1)]);
+        repository.apply_order(pay).await.expect("paid");
+    }
+    assert_eq!(keys_of(&order.done(Verb::Reserve).await), [other_item]);
+}
+
 /// A payment with lines locks what the order has lost, within the limit that the order keeps, and
 /// only once.
 #[apply(on_every_repository)]

@@ -160,8 +160,8 @@ async fn writes(instance: &Instance) -> Option<Fault> {
     Some(Fault {
         why: "database: commits do not finish".to_owned(),
         cause: format!(
-            "{}: commits do not finish in time; the server may have lost its replica or most of its cluster, \
-             or a backup may have locked the tables",
+            "{}: commits do not finish in time; the server's disk may be full, the server may have lost its replica or \
+             most of its cluster, or a backup may have locked the tables",
             store.url()
         ),
         retry_after: Duration::from_secs(1),

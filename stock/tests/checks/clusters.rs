@@ -101,6 +101,9 @@ async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
     let _order = AbortOnDropHandle::new(tokio::spawn(order));
     let response = client.until_readyz_contains("commits do not finish").await;
     assert_eq!(response.ok()["status"], "degraded");
+    // A server with a binary log waits in the same way for space on its disk.
+    let names_disk = async || service.log().contains("the server's disk may be full");
+    eventually_within(ELECTION, names_disk).await;
     // This is far less than the minute after which an idle instance would notice it.
     eventually_within(Duration::from_secs(20), async || writable().await == 0.0).await;
     // The alert for rejected writes needs a host that is up.

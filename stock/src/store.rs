@@ -299,6 +299,15 @@ impl Store {
         Ok(found)
     }
 
+    /// Executes a statement that commits by itself. It takes a connection of the read pool, so it
+    /// works even if all write connections are waiting for locked rows.
+    async fn autocommit(&self, statement: Statement<'_>) -> Result<(), StoreError> {
+        let mut session = self.reads.session().await?;
+        session.execute(statement).await?;
+        session.back();
+        Ok(())
+    }
+
     /// The lock for unlocking expired holds, among all instances on this database. `None` while
     /// another instance has it. Always granted for SQLite, where all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {

@@ -20,6 +20,8 @@ mod grants;
 pub(crate) mod inventory;
 pub(crate) mod limits;
 pub(crate) mod migrations;
+#[cfg(feature = "server-tests")]
+mod read_only;
 pub(crate) mod repository;
 #[cfg(feature = "server-tests")]
 mod stuck_keys;

@@ -235,7 +235,10 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
         1305 if says(&["SAVEPOINT"]) => conflict,
         number if STATEMENT_TIMEOUTS.contains(&number) => conflict,
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
-        1792 | 1836 | 1874 => StoreError::ReadOnly,
+        // The transaction, the server, InnoDB or the schema is read-only.
+        1792 | 1836 | 1874 | 3989 => StoreError::ReadOnly,
+        // The write gate has failed. The server's message about an overflow would only confuse.
+        1690 if says(&["read_only"]) => |_| StoreError::read_only(),
         1062 if says(&["product_stock_logs_request"]) => StoreError::DuplicateRequest,
         // Treat a duplicate primary key as a conflict, because two Galera nodes that both count in
         // steps of 1 can give two rows the same id.

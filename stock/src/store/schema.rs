@@ -77,12 +77,7 @@ impl Store {
     pub(crate) async fn try_to_write(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
-            // Use a connection of the read pool, because all write connections may be waiting for
-            // locked rows.
-            let session = self.reads.session().await?;
-            session
-                .write_alone(Statement::new(&TRY_TO_WRITE, []))
-                .await?;
+            self.autocommit(Statement::new(&TRY_TO_WRITE, [])).await?;
         }
         Ok(())
     }

@@ -72,7 +72,7 @@ impl Store {
             }
             // Run the statement with autocommit, so that an instance that freezes cannot keep the
             // row locked.
-            self.reads.session().await?.write_alone(raise).await
+            self.autocommit(raise).await
         };
         let values = [value];
         self.shared

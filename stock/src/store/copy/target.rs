@@ -91,10 +91,7 @@ impl<'a> Target<'a> {
     /// again.
     pub(super) async fn number_after(&self, table: &Table, last: u64) -> Result<(), StoreError> {
         let text = format!("ALTER TABLE `{}` AUTO_INCREMENT = {}", table.name, last + 1);
-        let mut session = self.store.reads.session().await?;
-        session.text(text).await?;
-        session.back();
-        Ok(())
+        self.store.autocommit(Statement::new(kept(text), [])).await
     }
 
     /// The next rows after this one, or the first rows.

@@ -3,6 +3,10 @@
 //! Each response is awaited for a limited time. A connection that is dropped in the middle of a
 //! statement or a transaction is closed, and the database rolls back. A pool would wait until it
 //! can be used again, which may never happen.
+//!
+//! On MySQL and MariaDB, every write passes [`WRITE_GATE`] in a round trip that it needs anyway. A
+//! transaction passes the gate when it begins, and again when it commits. Outside of a transaction,
+//! every statement but a `SELECT` counts as a write.
 
 mod exchange;
 mod watch;
@@ -19,7 +23,7 @@ use self::watch::Watch;
 use super::commits::{Commits, EntryId};
 use super::mysql::Connections;
 use super::row::Row;
-use super::statement::{Sql, Statement};
+use super::statement::Statement;
 use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use super::{literals, sqlite};
 use crate::store::StoreError;
@@ -27,11 +31,12 @@ use crate::store::StoreError;
 /// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
 const BEGIN: &str = "BEGIN;SAVEPOINT begun";
 
-/// Finds a row if the server is read-only. The server itself does not stop an administrator, who
-/// would keep selling on a demoted primary. The variable is a number or a word, depending on the
-/// version.
-const READ_ONLY: Sql =
-    Sql::same("SELECT 1 FROM DUAL WHERE CONCAT(@@read_only) NOT IN ('0', 'OFF')");
+/// Fails on a read-only server, which then skips the statements that were sent behind it. The
+/// server itself does not stop an administrator, whose write to a replica can stop the replication.
+///
+/// Plain SQL cannot raise an error, so the statement overflows the largest integer, and
+/// [`StoreError`] recognizes that. The variable is a number or a word, depending on the version.
+pub(super) const WRITE_GATE: &str = "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
 
 /// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error,
 /// as MariaDB does in a Galera cluster. The later statements then belong to a new transaction,
@@ -151,12 +156,15 @@ impl Session {
             Driver::MySql(connection, _) if self.is_transaction => {
                 let prelude = is_first.then(|| {
                     if self.needs_writable_server {
-                        format!("{BEGIN};{}", READ_ONLY.mysql)
+                        format!("{BEGIN};{WRITE_GATE}")
                     } else {
                         BEGIN.to_owned()
                     }
                 });
                 exchange::as_text(connection, prelude.as_deref(), statements).await
+            }
+            Driver::MySql(connection, _) if !statements.iter().all(Statement::is_select) => {
+                exchange::as_text(connection, Some(WRITE_GATE), statements).await
             }
             Driver::MySql(connection, _) => exchange::on_mysql(connection, statements).await,
             Driver::Sqlite(connection) => exchange::on_sqlite(connection, statements).await,
@@ -193,24 +201,10 @@ impl Session {
             .written)
     }
 
-    /// Executes a statement that commits by itself on MySQL or MariaDB, unless the server is
-    /// read-only.
-    pub(in crate::store) async fn write_alone(
-        mut self,
-        statement: Statement<'_>,
-    ) -> Result<(), StoreError> {
-        if !self.all(Statement::new(&READ_ONLY, [])).await?.is_empty() {
-            let error = StoreError::read_only();
-            self.note(&error);
-            return Err(error);
-        }
-        self.execute(statement).await?;
-        self.back();
-        Ok(())
-    }
-
     /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain
     /// no input of a user.
+    ///
+    /// NOTE: the text must not write, because it does not pass [`WRITE_GATE`].
     pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
         self.is_used = true;
         let text = sqlx::AssertSqlSafe(text);
@@ -262,7 +256,7 @@ impl Session {
     ) -> Result<(), StoreError> {
         let text = if matches!(self.driver, Driver::MySql(..)) {
             let texts = statements.iter().map(literals::filled);
-            Vec::from_iter(texts.chain([COMMIT.to_owned()])).join(";")
+            Vec::from_iter(texts.chain([WRITE_GATE, COMMIT].map(str::to_owned))).join(";")
         } else {
             self.run(statements).await?;
             "COMMIT".to_owned()

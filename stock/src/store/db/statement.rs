@@ -153,6 +153,11 @@ impl<'a> Statement<'a> {
         self
     }
 
+    /// Whether the statement only reads on MySQL and MariaDB.
+    pub(super) fn is_select(&self) -> bool {
+        self.sql.mysql.starts_with("SELECT")
+    }
+
     /// Adds a value.
     pub(in crate::store) fn bind(mut self, value: impl Into<Value<'a>>) -> Self {
         self.values.push(value.into());

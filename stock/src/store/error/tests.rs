@@ -119,6 +119,16 @@ fn transient_mysql_errors_map_to_retryable_error_codes() {
             "store_read_only",
         ),
         (1836, "Running in read-only mode", "store_read_only"),
+        (
+            3989,
+            "Schema 'stock' is in read only mode.",
+            "store_read_only",
+        ),
+        (
+            1690,
+            "BIGINT value is out of range in 'stock + 1'",
+            "store_error",
+        ),
     ] {
         assert_eq!(mysql(number, message), code, "{number} {message}");
     }

@@ -1,4 +1,5 @@
-//! A replica that is writable beside its primary, on pairs of MariaDB and of MySQL.
+//! An operator's mistakes on pairs of MariaDB and of MySQL: a replica that is writable beside its
+//! primary, and an instance that stays with a demoted primary.
 
 mod pair;
 
@@ -201,8 +202,37 @@ async fn only_a_promoted_replica_is_used(product: Product, replication: Replicat
     the_primary_hands_over(&pair, &mut instances).await;
 }
 
+/// The instance has one address, and an administrator's account. A write of its own would conflict
+/// with the new primary's, and stop the replication.
+async fn a_demoted_primary_keeps_replicating(product: Product) {
+    let pair = Pair::start(product, Replication::Asynchronous).await;
+    let (old, new) = (pair.primary(), pair.replica());
+    let left_behind = Instance::start_on(&old.server.url("stock"), true).await;
+    left_behind.service.client.make(1, 100).await;
+    left_behind.sell("before").await;
+    pair.switch_over().await;
+
+    let moved = Instance::start_on(&new.server.url("stock"), true).await;
+    for order in ["first", "second", "third"] {
+        moved.sell(order).await;
+        old.until_order(order).await;
+        let has_order = async || {
+            let changes = left_behind.service.client.get("/v1/changes?after=0").await;
+            changes.ok().to_string().contains(order)
+        };
+        eventually_within(ELECTION, has_order).await;
+    }
+    assert_eq!(left_behind.try_to_sell("stale").await, 503);
+    eventually_within(ELECTION, async || pair.has_equal_histories().await).await;
+}
+
 mod system {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_demoted_mariadb_primary_keeps_replicating_under_an_instance() {
+        a_demoted_primary_keeps_replicating(Product::MariaDb).await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_writable_async_mariadb_replica_gets_writes_only_once_promoted() {
@@ -217,6 +247,11 @@ mod system {
 
 mod containers {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_demoted_mysql_primary_keeps_replicating_under_an_instance() {
+        a_demoted_primary_keeps_replicating(Product::MySql).await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_copy_of_the_primary_with_the_same_uuid_is_a_second_primary() {

@@ -62,3 +62,15 @@ async fn changes_fail_with_store_read_only_once_the_database_turns_read_only() {
         2
     );
 }
+
+/// The server would let an administrator finish the transaction.
+#[tokio::test]
+async fn an_open_transaction_does_not_commit_once_the_database_turns_read_only() {
+    let backend = Backend::own_server().await;
+    let key = records::make(backend.row_lock().as_ref(), 10).await;
+    let mut transaction = backend.store.begin().await.unwrap();
+    transaction.lock_rows(&[key]).await.unwrap();
+    backend.by_hand("SET GLOBAL read_only = 1").await;
+    let error = transaction.commit().await.unwrap_err();
+    assert_eq!(error.code(), "store_read_only", "{error:?}");
+}

@@ -18,6 +18,7 @@ use super::status::{Role, Status};
 use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
+use crate::store::db::session::WRITE_GATE;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9
@@ -50,10 +51,9 @@ const EXISTS_ALREADY: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
 /// Brings the tables up to date. Other instances wait until the caller has closed the connection.
 pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreError> {
     lock(connection).await?;
-    // `read_only` does not stop an administrator, whose changes would break the replication.
+    // The status also shows a member without its group's majority, where a write would hang.
     if within(DATABASE_TIMEOUT, Status::of(connection)).await?.role == Role::ReadOnly {
-        let read_only = connection.execute("SET SESSION TRANSACTION READ ONLY");
-        within(DATABASE_TIMEOUT, read_only).await?;
+        return Err(StoreError::read_only());
     }
     Ok(apply_all(connection).await?)
 }
@@ -104,6 +104,7 @@ async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError>
 /// that is an error.
 async fn begin(connection: &mut MySqlConnection, migration: &Migration) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
+    connection.execute(WRITE_GATE).await?;
     tracing::info!(version, name, "migrating the database");
     let row = sqlx::query(BEGIN).bind(version).bind(name);
     let digits = migration.checksum.iter().map(|byte| format!("{byte:02x}"));
@@ -133,6 +134,7 @@ async fn resume(
     migration: &Migration,
 ) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
+    connection.execute(WRITE_GATE).await?;
     tracing::info!(version, name, "finishing a migration that was cut off");
     let started = Instant::now();
     match execute(connection, migration).await {

@@ -28,7 +28,7 @@ pub(in crate::store) struct Response {
 type Results<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
 /// Sends statements with their values written into them, as many at once as fit. `prelude` goes
-/// first, and its responses are left out. If it finds a row, the server is read-only.
+/// first, and its responses are left out.
 ///
 /// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while
 /// it prepares one.
@@ -52,9 +52,6 @@ pub(super) async fn as_text(
     for text in texts {
         let results = of_mysql(connection.fetch_many(AssertSqlSafe(text)));
         let received = receive(results, &mut responses).await;
-        if responses.iter().take(skipped).any(|it| !it.rows.is_empty()) {
-            return Err(StoreError::read_only());
-        }
         // Check the counts of written rows before returning an error from the server. Too few rows
         // mean that another transaction has changed a row since it was read. Report that conflict,
         // because it may be the reason why a later statement failed.
@@ -64,7 +61,7 @@ pub(super) async fn as_text(
     Ok(responses.into_iter().skip(skipped).collect())
 }
 
-/// Sends one statement after another. The connection prepares each once.
+/// Sends one query after another. The connection prepares each once.
 pub(super) async fn on_mysql(
     connection: &mut MySqlConnection,
     statements: &[Statement<'_>],
@@ -73,12 +70,11 @@ pub(super) async fn on_mysql(
     for Statement { sql, values, .. } in statements {
         let results = of_mysql(connection.fetch_many(bound(sql.mysql, values)));
         receive(results, &mut responses).await?;
-        check_written(statements, &responses)?;
     }
     Ok(responses)
 }
 
-/// Like [`on_mysql`].
+/// Like [`on_mysql`], but also for writes.
 pub(super) async fn on_sqlite(
     connection: &mut SqliteConnection,
     statements: &[Statement<'_>],

@@ -110,6 +110,38 @@ impl Pair {
         self.servers[1].restart().await.unwrap();
     }
 
+    /// Promotes the replica, and lets the former primary follow it.
+    pub(super) async fn switch_over(&self) {
+        self.primary().set_read_only(true).await;
+        eventually_within(ELECTION, async || self.has_equal_histories().await).await;
+        run(&self.servers[1], "STOP REPLICA; RESET REPLICA ALL").await;
+        self.replica().set_read_only(false).await;
+        let url = url::Url::parse(&self.servers[1].direct_url("").await.unwrap()).unwrap();
+        let (host, port) = (url.host_str().unwrap(), url.port().unwrap());
+        let follow = match self.product {
+            Product::MariaDb => format!(
+                "SET GLOBAL gtid_strict_mode = ON, GLOBAL gtid_slave_pos = @@gtid_binlog_pos;
+                CHANGE MASTER TO MASTER_HOST = '{host}', MASTER_PORT = {port}, MASTER_USER = 'root',
+                MASTER_USE_GTID = slave_pos"
+            ),
+            Product::MySql => format!(
+                "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '{host}', SOURCE_PORT = {port},
+                SOURCE_USER = 'root', SOURCE_AUTO_POSITION = 1"
+            ),
+        };
+        run(&self.servers[0], &format!("{follow}; START REPLICA")).await;
+    }
+
+    /// Whether neither server has a transaction that the other lacks.
+    pub(super) async fn has_equal_histories(&self) -> bool {
+        let history = match self.product {
+            Product::MariaDb => "SELECT @@gtid_binlog_pos",
+            Product::MySql => "SELECT @@gtid_executed",
+        };
+        let of = async |server: &SqlServer| server.query("", history).await.unwrap();
+        of(&self.servers[0]).await == of(&self.servers[1]).await
+    }
+
     /// Lets the primary take writes. A replica that has lost it connects again at once.
     pub(super) async fn open_primary(&self) {
         let waits = u8::from(self.replication == Replication::SemiSynchronous);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use crate::error_chain::chain;
 use crate::store::Store;
@@ -22,10 +22,7 @@ pub(crate) async fn run(store: Arc<Store>, retention: Option<Duration>) {
 }
 
 async fn prune(store: &Store, retention: Duration) {
-    let before = SystemTime::now()
-        .checked_sub(retention)
-        .unwrap_or(SystemTime::UNIX_EPOCH);
-    match store.prune(before).await {
+    match store.prune_older_than(retention).await {
         Ok((0, 0)) => {}
         Ok((logs, holds)) => {
             tracing::info!(logs, holds, "old log entries and closed holds were removed");

@@ -48,7 +48,7 @@ mod writer_facts;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
@@ -306,6 +306,15 @@ impl Store {
         session.execute(statement).await?;
         session.back();
         Ok(())
+    }
+
+    /// The current time on the database's clock. That clock dates everything that is stored, so it
+    /// must also measure every age. SQLite uses the clock of this machine.
+    pub(crate) async fn now(&self) -> Result<SystemTime, StoreError> {
+        let mut session = self.reads.session().await?;
+        let now = session.now().await?;
+        session.back();
+        Ok(now)
     }
 
     /// The lock for unlocking expired holds, among all instances on this database. `None` while

@@ -7,6 +7,7 @@ mod demo;
 mod deploy_files;
 mod deployment;
 mod documents;
+mod faketime;
 mod galera;
 mod lock_nodes;
 mod nginx;

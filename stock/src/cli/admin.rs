@@ -81,10 +81,17 @@ pub(crate) enum Logs {
 pub(crate) struct Prune {
     /// Delete anything older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age such as
     /// 90d.
-    #[arg(long, value_parser = moment)]
-    before: SystemTime,
+    #[arg(long, value_parser = cutoff)]
+    before: Cutoff,
     #[command(flatten)]
     settings: Settings,
+}
+
+/// The value of `--before`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Cutoff {
+    Time(SystemTime),
+    Age(Duration),
 }
 
 /// Creates or updates the database tables.
@@ -240,10 +247,14 @@ impl Logs {
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let Self::Prune(Prune { before, .. }) = self;
         let (url, store) = open_existing(settings).await?;
-        let (removed, holds) = store
-            .prune(*before)
-            .await
-            .with_context(|| url.to_string())?;
+        let pruned = match *before {
+            Cutoff::Time(time) => {
+                ensure_past(time, store.now().await.with_context(|| url.to_string())?)?;
+                store.prune(time).await
+            }
+            Cutoff::Age(age) => store.prune_older_than(age).await,
+        };
+        let (removed, holds) = pruned.with_context(|| url.to_string())?;
         store.close().await;
         say(format_args!(
             "{removed} log entries and {holds} closed holds removed from {url}"
@@ -282,21 +293,26 @@ async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> 
     Ok((url, store))
 }
 
-/// Parses a moment in the past, or an age. With a moment in the future, even the newest request ids
-/// would be deleted.
-fn moment(text: &str) -> Result<SystemTime, String> {
+/// Parses a date, a time or an age.
+fn cutoff(text: &str) -> Result<Cutoff, &'static str> {
     let midnight = format!("{text}T00:00:00Z");
-    let moment = humantime::parse_rfc3339_weak(text)
+    humantime::parse_rfc3339_weak(text)
         .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
-        .ok();
-    let ago = || SystemTime::now().checked_sub(humantime::parse_duration(text).ok()?);
-    let moment = moment
-        .or_else(ago)
-        .ok_or("expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")?;
-    if moment > SystemTime::now() {
-        return Err("this is in the future; expected a past date (UTC) or an age like 90d".into());
+        .map(Cutoff::Time)
+        .or_else(|_| humantime::parse_duration(text).map(Cutoff::Age))
+        .map_err(|_| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")
+}
+
+/// Rejects a time in the future, which would delete even the newest request ids.
+fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
+    if time <= now {
+        return Ok(());
     }
-    Ok(moment)
+    let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);
+    let reason = format!(
+        "this is in the future, because the database's clock says {now}; expected a past date (UTC) or an age like 90d"
+    );
+    Err(SettingsError::new("--before", time, reason))
 }
 
 #[cfg(test)]
@@ -305,20 +321,12 @@ mod tests {
 
     #[test]
     fn the_prune_cutoff_is_parsed_from_a_date_a_timestamp_or_an_age() {
-        let since = |text| {
-            moment(text)
-                .unwrap()
-                .duration_since(SystemTime::UNIX_EPOCH)
-                .unwrap()
-                .as_secs()
-        };
-        assert_eq!(
-            (since("1970-01-02"), since("1970-01-01T00:00:01Z")),
-            (86_400, 1)
-        );
-        assert!(moment("1h").unwrap() > moment("2h").unwrap());
+        let time = |seconds| Cutoff::Time(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
+        assert_eq!(cutoff("1970-01-02"), Ok(time(86_400)));
+        assert_eq!(cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
+        assert_eq!(cutoff("1h"), Ok(Cutoff::Age(Duration::from_secs(3_600))));
         for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
-            assert!(moment(nonsense).is_err(), "{nonsense}");
+            assert!(cutoff(nonsense).is_err(), "{nonsense}");
         }
     }
 }

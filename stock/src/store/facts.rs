@@ -17,16 +17,18 @@ const SHARED_CACHE: &str = "shared_cache";
 impl Store {
     /// Notes that this instance uses a shared cache.
     pub(crate) async fn note_shared_cache(&self) -> Result<(), StoreError> {
-        let note = write(SHARED_CACHE, since_1970().as_secs());
+        let note = write(SHARED_CACHE, since_1970(self.now().await?).as_secs());
         self.execute(note).await.map(drop)
     }
 
     /// Whether an instance has noted a shared cache within this time.
     pub(crate) async fn has_shared_cache(&self, within: Duration) -> Result<bool, StoreError> {
         let noted = self.find(read(SHARED_CACHE), |row| row.unsigned("number"));
-        let noted = noted.await?.pop();
-        let earliest = since_1970().saturating_sub(within).as_secs();
-        Ok(noted.is_some_and(|noted| noted >= earliest))
+        let Some(noted) = noted.await?.pop() else {
+            return Ok(false);
+        };
+        let earliest = since_1970(self.now().await?).saturating_sub(within);
+        Ok(noted >= earliest.as_secs())
     }
 
     /// Commits a change of no consequence. A primary without its replica or its majority accepts
@@ -34,12 +36,9 @@ impl Store {
     /// so they do not fill the server.
     #[cfg(feature = "service")]
     pub(super) async fn try_commit(&self) -> Result<(), StoreError> {
-        // Use a connection of the read pool, because all write connections may be waiting for
-        // locked rows.
-        let mut session = self.reads.session().await?;
-        session.execute(write("trial", now_in_micros())).await?;
-        session.back();
-        Ok(())
+        // A new value each time gives the server something to commit.
+        let value = rand::random::<u32>().into();
+        self.autocommit(write("trial", value)).await
     }
 }
 
@@ -53,12 +52,6 @@ pub(super) fn write(name: &'static str, number: u64) -> Statement<'static> {
     Statement::new(&WRITE, [name.into(), number.into(), number.into()])
 }
 
-/// The time on this machine, in microseconds since 1970.
-pub(super) fn now_in_micros() -> u64 {
-    u64::try_from(since_1970().as_micros()).unwrap_or_default()
-}
-
-fn since_1970() -> Duration {
-    let now = SystemTime::now();
-    now.duration_since(UNIX_EPOCH).unwrap_or_default()
+pub(super) fn since_1970(time: SystemTime) -> Duration {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default()
 }

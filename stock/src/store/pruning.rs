@@ -1,23 +1,43 @@
 //! Removes old log entries and closed holds, page by page.
 
-use std::time::SystemTime;
+use std::collections::HashMap;
+use std::time::{Duration, SystemTime};
 
+use super::db::row::Row;
 use super::db::session::Session;
-use super::db::statement::{Sql, Statement, micros};
+use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::Account;
 use super::feed::{ChangeCursor, Head};
 use super::records::writes::note_pruned;
 use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;
 
-/// The oldest log entries, each with the last one of its request.
 const OLDEST_LOGS: Sql = Sql {
-    mysql: concat!("SELECT id, stock_id, variant_id, warehouse_id, version, ", micros!(mysql, "created_at"), " AS created_at,
-            (SELECT MAX(o.id) FROM product_stock_logs AS o WHERE o.request_id = l.request_id) AS last_id
-        FROM product_stock_logs AS l ORDER BY id LIMIT ?"),
-    sqlite: concat!("SELECT id, stock_id, variant_id, warehouse_id, version, ", micros!(sqlite, "created_at"), " AS created_at,
-            (SELECT MAX(o.id) FROM product_stock_logs AS o WHERE o.request_id = l.request_id) AS last_id
-        FROM product_stock_logs AS l ORDER BY id LIMIT ?"),
+    mysql: concat!(
+        "SELECT id, request_id, stock_id, variant_id, warehouse_id, version, ",
+        micros!(mysql, "created_at"),
+        " AS created_at
+        FROM product_stock_logs ORDER BY id LIMIT ?"
+    ),
+    sqlite: concat!(
+        "SELECT id, request_id, stock_id, variant_id, warehouse_id, version, ",
+        micros!(sqlite, "created_at"),
+        " AS created_at
+        FROM product_stock_logs ORDER BY id LIMIT ?"
+    ),
+};
+
+/// Takes requests, each with the number of its first entry, and adds the number of its last one.
+///
+/// NOTE: this must not be a subquery of [`OLDEST_LOGS`]. MySQL would then read a whole basket for
+/// each of its entries.
+const LAST_ENTRIES: Sql = Sql {
+    mysql: concat!("SELECT k.first_id, (SELECT MAX(id) FROM product_stock_logs FORCE INDEX (product_stock_logs_request)
+            WHERE request_id = ", unhex!(ascii, "k.request"), ") AS last_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (request VARCHAR(128) CHARACTER SET ascii PATH '$[0]', first_id BIGINT PATH '$[1]')) AS k"),
+    sqlite: concat!("SELECT k.value ->> 1 AS first_id, (SELECT MAX(id) FROM product_stock_logs
+            WHERE request_id = ", unhex!(sqlite, "k.value ->> 0"), ") AS last_id
+        FROM json_each(?) AS k"),
 };
 
 impl Store {
@@ -34,6 +54,12 @@ impl Store {
                 removed => logs += removed,
             }
         }
+    }
+
+    /// Like [`prune`](Self::prune), with an age that is measured by the database's clock.
+    pub(crate) async fn prune_older_than(&self, age: Duration) -> Result<(u64, u64), StoreError> {
+        let before = self.now().await?.checked_sub(age);
+        self.prune(before.unwrap_or(SystemTime::UNIX_EPOCH)).await
     }
 
     /// Removes about a page of the oldest log entries, up to the first one that is not from before
@@ -75,12 +101,24 @@ impl Store {
 /// An entry that may be pruned.
 struct OldEntry {
     id: u64,
-    /// The last entry of its request.
-    last: u64,
+    request_id: String,
     key: StockKey,
     stock_id: u64,
     version: u64,
     created_at: Option<SystemTime>,
+}
+
+impl OldEntry {
+    fn of(row: &Row) -> Result<Self, StoreError> {
+        Ok(Self {
+            id: row.serial()?,
+            request_id: row.string("request_id")?,
+            key: row.key()?,
+            stock_id: row.unsigned("stock_id")?,
+            version: row.unsigned("version")?,
+            created_at: row.time("created_at")?,
+        })
+    }
 }
 
 /// A page of the oldest entries, and as many more as complete their requests. A transaction writes
@@ -98,23 +136,18 @@ async fn oldest_requests(
         let found = session
             .all(Statement::new(&OLDEST_LOGS, [limit.into()]))
             .await?;
-        let mut entries = Vec::new();
-        for row in &found {
-            entries.push(OldEntry {
-                id: row.serial()?,
-                last: row.unsigned("last_id")?,
-                key: row.key()?,
-                stock_id: row.unsigned("stock_id")?,
-                version: row.unsigned("version")?,
-                created_at: row.time("created_at")?,
-            });
-        }
+        let mut entries: Vec<_> = found.iter().map(OldEntry::of).collect::<Result<_, _>>()?;
         let old = entries
             .iter()
             .take_while(|entry| entry.created_at < Some(before) && head.contains(entry.id))
             .count();
-        entries.truncate(old);
-        let whole = whole_requests(&entries, page);
+        let last_ids = last_ids(session, &entries[..old]).await?;
+        let whole = whole_requests(&entries[..old], &last_ids, page);
+        if whole == 0
+            && let Some(obstacle) = entries.get(old)
+        {
+            warn_if_in_future(obstacle, session.now().await?);
+        }
         if (old as u64) < limit || whole as u64 >= page {
             entries.truncate(whole);
             return Ok(entries);
@@ -123,13 +156,47 @@ async fn oldest_requests(
     }
 }
 
+/// Maps the number of each request's first entry to the number of its last one.
+async fn last_ids(
+    session: &mut Session,
+    entries: &[OldEntry],
+) -> Result<HashMap<u64, u64>, StoreError> {
+    let mut first_ids = HashMap::new();
+    for entry in entries {
+        first_ids.entry(&entry.request_id).or_insert(entry.id);
+    }
+    let requests = first_ids
+        .into_iter()
+        .map(|(request, id)| (Hex(request), id));
+    let statement = Statement::new(&LAST_ENTRIES, []).rows(requests);
+    let mut last_ids = HashMap::new();
+    for row in session.all(statement).await? {
+        // The entries are gone if an older version has pruned them in the meantime.
+        let last_id = row.optional("last_id")?.unwrap_or_default();
+        last_ids.insert(row.unsigned("first_id")?, last_id);
+    }
+    Ok(last_ids)
+}
+
+/// An entry that was written under a wrong clock keeps all later ones in the log.
+fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
+    if let Some(created_at) = entry.created_at.filter(|created_at| *created_at > now) {
+        tracing::warn!(
+            entry = entry.id,
+            created_at = %humantime::format_rfc3339_seconds(created_at),
+            "pruning stops at a log entry that is dated in the future; check the database's clock, and correct \
+             `created_at` of this entry in `product_stock_logs`"
+        );
+    }
+}
+
 /// How many of these entries are a page of whole requests: the fewest that fill one, otherwise as
 /// many as possible.
-fn whole_requests(entries: &[OldEntry], page: u64) -> usize {
+fn whole_requests(entries: &[OldEntry], last_ids: &HashMap<u64, u64>, page: u64) -> usize {
     let mut last = 0;
     let mut whole = 0;
     for (count, entry) in (1..).zip(entries) {
-        last = last.max(entry.last);
+        last = last.max(*last_ids.get(&entry.id).unwrap_or(&entry.id));
         if last <= entry.id {
             whole = count;
             if count as u64 >= page {
@@ -146,15 +213,16 @@ mod tests {
 
     fn whole(lasts: &[u64], page: u64) -> usize {
         let key = StockKey::new(1, 0).unwrap();
-        let old = |(id, last): (u64, &u64)| OldEntry {
+        let old = |id| OldEntry {
             id,
-            last: *last,
+            request_id: String::new(),
             key,
             stock_id: 1,
             version: id,
             created_at: None,
         };
-        whole_requests(&(1..).zip(lasts).map(old).collect::<Vec<_>>(), page)
+        let entries = Vec::from_iter((1..).take(lasts.len()).map(old));
+        whole_requests(&entries, &(1..).zip(lasts.iter().copied()).collect(), page)
     }
 
     #[test]

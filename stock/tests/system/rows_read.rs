@@ -15,7 +15,7 @@ use self::tables::Tables;
 use crate::support::own_process::own_process;
 use crate::support::service::{Client, config, open};
 
-/// The most rows that MariaDB reads for one job, and the most pages that SQLite does. Both leave
+/// The most rows that a server reads for one job, and the most pages that SQLite does. Both leave
 /// room for the background passes of a slow machine, and are far below a scan of the smallest
 /// index.
 const ROWS: u64 = 8_000;
@@ -64,11 +64,39 @@ async fn check(tables: Tables) {
     limits(&mut jobs, &client).await;
     till(&mut jobs, &client).await;
 
-    let in_2021 = SystemTime::UNIX_EPOCH + Duration::from_secs(51 * 365 * 86_400);
     let store = jobs.tables.backend.store.clone();
-    let pruned = jobs.run("pruning", 3, store.prune(in_2021)).await;
+    let pruned = jobs.run("pruning", 3, store.prune(in_2021())).await;
     assert_eq!(pruned.unwrap(), (100, 100));
     assert_eq!(jobs.wasteful, Vec::<String>::new());
+    if !jobs.tables.is_file() {
+        pruning_baskets(&jobs.tables).await;
+    }
+}
+
+fn in_2021() -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(51 * 365 * 86_400)
+}
+
+/// Pruning an entry costs the same, whatever the size of its basket.
+async fn pruning_baskets(tables: &Tables) {
+    const ENTRIES: u64 = 5_000;
+    const ROWS_PER_ENTRY: u64 = 30;
+    tables.backend.store.prune(in_2021()).await.unwrap();
+    for lines in [1, 700, 1_000] {
+        let into_baskets = format!(
+            "UPDATE product_stock_logs
+            SET request_id = CONCAT({lines}, '-', (id - 101) % {ENTRIES} DIV {lines}),
+                position = (id - 101) % {ENTRIES} % {lines}, created_at = '2020-01-01'
+            ORDER BY id LIMIT {ENTRIES}"
+        );
+        tables.backend.by_hand(&into_baskets).await;
+        let before = tables.meter().await;
+        let (pruned, _) = tables.backend.store.prune(in_2021()).await.unwrap();
+        let read = tables.meter().await - before;
+        println!("{read:>8} pruning {pruned} entries in baskets of {lines}");
+        assert_eq!(pruned, ENTRIES);
+        assert!(read <= ROWS_PER_ENTRY * ENTRIES, "{lines} lines: {read}");
+    }
 }
 
 /// With pages of one hold, a statement that reads all due holds for each page would read 45,000.
@@ -292,4 +320,19 @@ async fn no_request_or_background_job_scans_a_million_rows_on_mariadb() {
 async fn no_request_or_background_job_scans_a_million_rows_on_sqlite() {
     own_process!();
     check(Tables::sqlite(1_000_000).await).await;
+}
+
+mod containers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn pruning_large_baskets_reads_few_rows_for_each_entry_on_mysql() {
+        pruning_baskets(&Tables::mysql(16_000).await).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "takes minutes"]
+    async fn no_request_or_background_job_scans_a_million_rows_on_mysql() {
+        check(Tables::mysql(1_000_000).await).await;
+    }
 }

@@ -11,7 +11,7 @@
 mod exchange;
 mod watch;
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sqlx::Executor as _;
 use sqlx::mysql::MySql;
@@ -23,7 +23,7 @@ use self::watch::Watch;
 use super::commits::{Commits, EntryId};
 use super::mysql::Connections;
 use super::row::Row;
-use super::statement::Statement;
+use super::statement::{Sql, Statement, micros};
 use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use super::{literals, sqlite};
 use crate::store::StoreError;
@@ -37,6 +37,12 @@ const BEGIN: &str = "BEGIN;SAVEPOINT begun";
 /// Plain SQL cannot raise an error, so the statement overflows the largest integer, and
 /// [`StoreError`] recognizes that. The variable is a number or a word, depending on the version.
 pub(super) const WRITE_GATE: &str = "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
+
+/// The database's clock.
+const NOW: Sql = Sql {
+    mysql: concat!("SELECT ", micros!(mysql, "UTC_TIMESTAMP(6)"), " AS micros"),
+    sqlite: concat!("SELECT ", micros!(sqlite, "'now'"), " AS micros"),
+};
 
 /// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error,
 /// as MariaDB does in a Galera cluster. The later statements then belong to a new transaction,
@@ -199,6 +205,12 @@ impl Session {
             .pop()
             .unwrap_or_default()
             .written)
+    }
+
+    /// The current time on the database's clock.
+    pub(in crate::store) async fn now(&mut self) -> Result<SystemTime, StoreError> {
+        let row = self.one(Statement::new(&NOW, [])).await?;
+        Ok(UNIX_EPOCH + Duration::from_micros(row.unsigned("micros")?))
     }
 
     /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain

@@ -133,7 +133,9 @@ impl Store {
         // microseconds. The time matters if the same backup is restored twice: the backup does not
         // know the ids that were used after the first restore, but the clock has passed them.
         let known = self.stored_head(&mut session).await?.newest;
-        let skipped = facts::now_in_micros().max(known.max(seen.unwrap_or(0)) + STRIDE);
+        let now = facts::since_1970(session.now().await?).as_micros();
+        let now = u64::try_from(now).unwrap_or_default();
+        let skipped = now.max(known.max(seen.unwrap_or(0)) + STRIDE);
         let request_id = format!("skipped {skipped}");
         let raise = Statement::new(&RAISE_COUNTER, [skipped.into(), skipped.into()]);
         let delete = Statement::new(&DELETE, [skipped.into()]);

@@ -10,6 +10,7 @@ use stock::unit_of_work::UnitOfWork;
 
 use super::on_every_database;
 use crate::support::backends::Backend;
+use crate::support::files::Shop;
 use crate::support::records::{self, explained, fresh_order, lock, make, quantity};
 
 /// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold
@@ -88,6 +89,34 @@ async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
             .locked(),
         6
     );
+}
+
+/// The database's clock was years ahead for the second entry.
+#[apply(on_every_database)]
+async fn logs_prune_rejects_a_future_date_and_names_an_entry_from_the_future(backend: &Backend) {
+    let repository = backend.row_lock();
+    let key = make(repository.as_ref(), 10).await;
+    for _ in 0..2 {
+        repository.change(lock(key, 1)).await.unwrap();
+    }
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    let prune = async |before| shop.run(&["logs", "prune", "--before", before]).await;
+    let said = prune("2999-01-01").await;
+    assert_eq!(said.status, Some(2), "{said:?}");
+    said.complains("stock: --before", "in the future");
+    prune("90d").await.is_clean();
+
+    let dates = "UPDATE product_stock_logs SET created_at =
+        CASE version WHEN 1 THEN '2999-01-02 03:04:05.000' ELSE '2020-01-01 00:00:00.000' END";
+    backend.by_hand(dates).await;
+    let stuck = "SELECT id FROM product_stock_logs WHERE version = 1";
+    let stuck = backend.by_hand(stuck).await[0].unwrap();
+    let said = prune("90d").await;
+    assert!(said.out.starts_with("1 log entries"), "{said:?}");
+    said.complains("", &format!("entry={stuck} "))
+        .complains("", "2999-01-02T03:04:05Z")
+        .has_messages(1);
+    assert_eq!(said.status, Some(0));
 }
 
 /// Pruning removes the oldest entries. The rest must still explain the levels.

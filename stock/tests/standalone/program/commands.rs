@@ -174,11 +174,7 @@ async fn errors_of_commands_say_what_to_do() {
             2,
             "set REDIS_PORT",
         ),
-        (
-            &["logs", "prune", "--before", "2999-01-01"],
-            2,
-            "in the future",
-        ),
+        (&["logs", "prune", "--before", "soon"], 2, "an age like 90d"),
         (
             &["logs", "prune", "--before", "1d"],
             1,

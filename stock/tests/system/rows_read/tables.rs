@@ -1,6 +1,7 @@
 //! Large tables, and a meter for what the database reads of them.
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection, SqliteConnection};
+use testkit::{Row, SqlServer};
 
 use crate::support::backends::Backend;
 
@@ -45,8 +46,19 @@ pub(super) struct Tables {
 impl Tables {
     pub(super) async fn mariadb(rows: u64) -> Self {
         let backend = Backend::own_server().await;
+        Self::on_server(backend, rows, &format!("seq_1_to_{rows}")).await
+    }
+
+    pub(super) async fn mysql(rows: u64) -> Self {
+        let backend = Backend::on(SqlServer::container_mysql9().await.unwrap()).await;
+        let depth = format!("SET GLOBAL cte_max_recursion_depth = {rows}");
+        backend.by_hand(&depth).await;
+        Self::on_server(backend, rows, &recursive_numbers(rows)).await
+    }
+
+    async fn on_server(backend: Backend, rows: u64, numbers: &str) -> Self {
         let mut connection = MySqlConnection::connect(&backend.url).await.unwrap();
-        for sql in fill(rows, &format!("seq_1_to_{rows}")) {
+        for sql in fill(rows, numbers) {
             connection.execute(sql).await.unwrap();
         }
         Self { backend, rows }
@@ -55,11 +67,7 @@ impl Tables {
     pub(super) async fn sqlite(rows: u64) -> Self {
         let backend = Backend::sqlite().await;
         let mut connection = SqliteConnection::connect(&backend.url).await.unwrap();
-        let numbers = format!(
-            "(WITH RECURSIVE numbers (seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM numbers LIMIT {rows}) \
-             SELECT seq FROM numbers)"
-        );
-        for sql in fill(rows, &numbers) {
+        for sql in fill(rows, &recursive_numbers(rows)) {
             connection.execute(sql).await.unwrap();
         }
         let tables = Self { backend, rows };
@@ -89,10 +97,19 @@ impl Tables {
             let bytes = counters.lines().find_map(|it| it.strip_prefix("rchar: "));
             return bytes.unwrap().parse::<u64>().unwrap() / PAGE_BYTES;
         }
-        let sum = "SELECT SUM(CAST(variable_value AS SIGNED)) FROM information_schema.global_status
-            WHERE variable_name LIKE 'HANDLER_READ%' OR variable_name = 'HANDLER_ICP_ATTEMPTS'";
-        self.backend.by_hand(sum).await[0].unwrap().cast_unsigned()
+        let counters = "SHOW GLOBAL STATUS
+            WHERE Variable_name LIKE 'Handler_read%' OR Variable_name = 'Handler_icp_attempts'";
+        let counters = self.backend.database().query(counters).await.unwrap();
+        let value = |counter: &Row| counter[1].as_ref().unwrap().parse::<u64>().unwrap();
+        counters.iter().map(value).sum()
     }
+}
+
+fn recursive_numbers(rows: u64) -> String {
+    format!(
+        "(WITH RECURSIVE numbers (seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM numbers LIMIT {rows}) \
+         SELECT seq FROM numbers) AS counted"
+    )
 }
 
 fn fill(rows: u64, numbers: &str) -> [AssertSqlSafe<String>; FILL.len()] {

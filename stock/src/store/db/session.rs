@@ -21,7 +21,7 @@ use sqlx::sqlite::Sqlite;
 pub(in crate::store) use self::exchange::Response;
 use self::watch::Watch;
 use super::commits::{Commits, EntryId};
-use super::mysql::Connections;
+use super::mysql::{Connections, WRITE_GATE};
 use super::row::Row;
 use super::statement::{Sql, Statement, micros};
 use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
@@ -30,13 +30,6 @@ use crate::store::StoreError;
 
 /// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
 const BEGIN: &str = "BEGIN;SAVEPOINT begun";
-
-/// Fails on a read-only server, which then skips the statements that were sent behind it. The
-/// server itself does not stop an administrator, whose write to a replica can stop the replication.
-///
-/// Plain SQL cannot raise an error, so the statement overflows the largest integer, and
-/// [`StoreError`] recognizes that. The variable is a number or a word, depending on the version.
-pub(super) const WRITE_GATE: &str = "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
 
 /// The database's clock.
 const NOW: Sql = Sql {

@@ -14,11 +14,10 @@ use sqlx::migrate::{Migrate as _, MigrateError, Migration};
 use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
 use sqlx::{AssertSqlSafe, Executor as _};
 
-use super::status::{Role, Status};
+use super::status::{Role, Status, WRITE_GATE};
 use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
-use crate::store::db::session::WRITE_GATE;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9

@@ -7,6 +7,14 @@ use sqlx::{Executor as _, Row as _};
 
 use super::topology::variables;
 
+/// Fails on a read-only server, which then skips the statements that were sent behind it. The
+/// server itself does not stop an administrator, whose write to a replica can stop the replication.
+///
+/// Plain SQL cannot raise an error, so the statement overflows the largest integer, and
+/// `StoreError` recognizes that. The variable is a number or a word, depending on the version.
+pub(in crate::store::db) const WRITE_GATE: &str =
+    "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
+
 /// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other
 /// nodes of Galera.
 const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN

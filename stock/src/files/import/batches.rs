@@ -264,7 +264,8 @@ fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(
             };
             let cause = format!(
                 "the record does not exist, and these units of open orders would be sold again; \
-                 ship or cancel the orders first{advice}"
+                 ship or cancel the orders first{advice}. To keep the orders, see \"Moving in with \
+                 open orders\" in recipes.md"
             );
             Err(columns.problem(row.line, Some(committed.position), committed.units, cause))
         }

@@ -12,7 +12,7 @@ use super::escape::sku_of;
 use super::file::StockFile;
 use super::number::{NumberError, has_plus, may_be_rounded, whole_number};
 use super::options::Negative;
-use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of, leading_units};
+use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of, means_some_units};
 use super::rows::{Entry, Name, Row, Share};
 use super::sku_lists;
 use super::sums::{self, Sum};
@@ -235,9 +235,8 @@ impl<'a> Cells<'a> {
     /// Warnings about the missing or damaged units of a delivery's row.
     fn shortfalls(&self) -> impl Iterator<Item = Problem> {
         let positions = self.columns.shortfalls.iter().map(|at| Some(*at));
-        let is_nonzero = |units: &str| units.contains(|digit| ('1'..='9').contains(&digit));
         positions
-            .filter(move |position| leading_units(self.text(*position)).is_some_and(is_nonzero))
+            .filter(|position| means_some_units(self.text(*position)))
             .map(|position| self.problem(position, SHORTFALL))
     }
 

@@ -81,11 +81,14 @@ impl StockFile {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let columns = self.columns();
         let mut warnings = Vec::from_iter(self.header.warning());
-        warnings.extend(
-            self.unread_places
-                .iter()
-                .map(|places| places.warning(columns)),
-        );
+        for places in &self.unread_places {
+            let mut warning = places.warning(columns);
+            if self.options.add.is_some() {
+                warning += ". If the delivery is already booked, first take its units back with \
+                    the operation `remove`, and then use a new id, or they are added twice";
+            }
+            warnings.push(warning);
+        }
         if self.options.guesses_delivered_units() {
             warnings.extend(columns.warning_about_level());
         }

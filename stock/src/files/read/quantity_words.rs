@@ -25,6 +25,12 @@ pub(super) fn leading_units(cell: &str) -> Option<&str> {
     is_number(count).then_some(count)
 }
 
+/// Whether a cell has a number other than 0, or a mark such as `yes`.
+pub(super) fn means_some_units(cell: &str) -> bool {
+    let is_nonzero = |units: &str| units.contains(|digit| ('1'..='9').contains(&digit));
+    leading_units(cell).is_some_and(is_nonzero) || is_one_of(cell, &["yes", "y", "x", "true"])
+}
+
 pub(super) fn is_one_of(text: &str, words: &[&str]) -> bool {
     words.iter().any(|word| word.eq_ignore_ascii_case(text))
 }

@@ -34,7 +34,7 @@ const NO_PLACES: &str = "price cost qty quantity units count available hand date
 
 /// Words for units that have not arrived.
 const MISSING_UNITS: &str =
-    "backorder backorders backordered bo cancel cancelled canceled missing shortage";
+    "backorder backorders backordered bo cancel cancelled canceled missing short shortage";
 
 /// Words for units that have arrived, but cannot be sold.
 const DAMAGED_UNITS: &str = "damage damaged damages broken defective rejected";
@@ -211,6 +211,12 @@ pub(super) fn is_shortfall(header: &str, quantity: &str) -> bool {
         Some(_) => has_any(&text, DAMAGED_UNITS),
     };
     is_included && !has_any(&text, NO_UNITS)
+}
+
+/// Whether a header has a word for a quantity of any kind.
+pub(super) fn mentions_units(header: &str) -> bool {
+    let words = "qty quantity units count counted stock hand available unavailable committed";
+    has_any(&spaced(header), words)
 }
 
 /// Whether a text of [`spaced`] has one of these words.

@@ -22,7 +22,11 @@ impl Columns {
     /// The flag that gives a role to the column at this position. `None` if a shell would need
     /// escapes for it.
     pub(crate) fn flag(&self, role: Role, position: usize) -> Option<String> {
-        let value = argument(&format!("{}={}", role.name(), self.headers[position]))?;
+        // A header may be wrapped in its cell, and `--column` ignores all white space.
+        let header = self.headers[position]
+            .replace("\r\n", " ")
+            .replace('\n', " ");
+        let value = argument(&format!("{}={header}", role.name()))?;
         Some(format!("--column {value}"))
     }
 

@@ -1,7 +1,7 @@
 //! The columns that an import does not read. It names them, because one of them may change what the
 //! quantities mean.
 
-use super::headers::{PLACES, is_shortfall, may_name_places};
+use super::headers::{PLACES, is_shortfall, may_name_places, mentions_units};
 use super::{Columns, Role};
 use crate::files::error::shown;
 use crate::files::read::quantity_words::may_be_units;
@@ -13,11 +13,12 @@ const MAX_LISTED: usize = 10;
 const MAX_CHECKED: usize = 20;
 
 impl Columns {
-    /// Lists the unread columns, starting with all that may get a warning. `None` if there are
-    /// none.
+    /// Lists the unread columns, starting with all that may get a warning, and then those that may
+    /// have quantities. `None` if there are none.
     pub(crate) fn list_unread(&self) -> Option<String> {
         let mut listed = [&self.unread_places[..], &self.shortfalls].concat();
-        let others = Vec::from_iter(self.unread().filter(|at| !listed.contains(at)));
+        let mut others = Vec::from_iter(self.unread().filter(|at| !listed.contains(at)));
+        others.sort_by_cached_key(|at| !mentions_units(&self.headers[*at]));
         let room = MAX_LISTED.saturating_sub(listed.len()).min(others.len());
         listed.extend(&others[..room]);
         let headers = Vec::from_iter(listed.iter().map(|at| shown(&self.headers[*at])));
@@ -36,8 +37,11 @@ impl Columns {
     /// Whether a cell in one of the columns of [`find_places`](Self::find_places) names a place.
     /// Beside `--column available=`, a column such as `Depot` may have another location's units.
     pub(in crate::files::read) fn is_place(&self, position: usize, cell: &str) -> bool {
-        let may_have_units = self.is_named_available && !self.surely_has_warehouses(position);
-        !(cell.is_empty() || may_have_units && may_be_units(cell))
+        if self.surely_has_warehouses(position) {
+            return !cell.is_empty();
+        }
+        let is_units = self.is_named_available && may_be_units(cell);
+        cell.contains(char::is_alphanumeric) && !is_units
     }
 
     /// The unread columns that may have warehouses, the certain ones first.

@@ -28,14 +28,15 @@ async fn an_import_names_its_unread_columns_and_the_warehouse_that_it_assumes() 
 async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_warnings() {
     let others = String::from_iter((1..=3_000).map(|number| format!("\x1b[2J\u{202e}{number},")));
     let cells = ",".repeat(3_000);
-    let file =
-        format!("SKU,Qty,{others}Damaged,Site\nMUG,12,{cells}1,North\nTEE,5,{cells}0,South\n");
+    let file = format!(
+        "SKU,Qty,{others}New count,Damaged,Site\nMUG,12,{cells},1,North\nTEE,5,{cells},0,South\n"
+    );
     let said = Shop::sqlite().import(file, &DELIVERY).await;
     let list = said.out.lines().find(|line| line.starts_with("unread"));
     let list = list.unwrap();
-    let start = r"unread columns: `Site`, `Damaged`, `\u{1b}[2J\u{202e}1`, ";
+    let start = r"unread columns: `Site`, `Damaged`, `New count`, `\u{1b}[2J\u{202e}1`, ";
     assert!(list.starts_with(start), "{list}");
-    assert!(list.ends_with("8` and 2992 more"), "{list}");
+    assert!(list.ends_with("7` and 2993 more"), "{list}");
     said.has_messages(2);
     assert!(!(said.out + &said.errors).contains(['\x1b', '\u{202e}']));
 }
@@ -63,6 +64,7 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
         let start = format!("warning: the column `{header}`");
         said.complains(&start, &format!("warehouse={header}"))
             .complains(&start, "--column warehouse=")
+            .complains(&start, "first take its units back")
             .is(
                 0,
                 "line 2: create `MUG` in warehouse 0 and add 17, from 0 to 17",
@@ -81,6 +83,10 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
     ] {
         shop.import(file(header), &DELIVERY).await.is_clean();
     }
+    let placeholder = "SKU,Qty,Store\nMUG,12,North\nMUG,5,-\n";
+    shop.import(placeholder, &DELIVERY).await.is_clean();
+    let wrapped = shop.import(file("\"Ship\nTo\""), &DELIVERY).await;
+    wrapped.complains("warning: ", "--column 'warehouse=Ship To'");
     let both = "SKU,Qty,Store,Warehouse Name\nMUG,12,North,A\nMUG,5,South,A\nMUG,1,South,B\n";
     let said = shop.import(both, &DELIVERY).await;
     said.complains("stock: ", "the column `Warehouse Name`");
@@ -131,6 +137,9 @@ async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
             .await;
         said.has_messages(warnings);
     }
+    let marked = "SKU,Qty,Cancelled\nMUG,1,no\nTEE,1,Yes\n";
+    let said = shop.import(marked, &DELIVERY).await;
+    said.complains("warning: line 3", "go on sale");
     let summed = "SKU,Quantity,Backorder\nMUG,1,0\nMUG,11,7\n";
     let said = shop.apply_with(summed, &DELIVERY).await;
     said.complains("warning: line 3", "go on sale");

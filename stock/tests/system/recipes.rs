@@ -260,9 +260,9 @@ $ post /v1/orders/31/deduct '{"request_id": "31-parcel"}'
 $ stock check
 "#;
     let mut page = Document::read("stock/docs/recipes.md");
-    // The first block starts the service, and the second moves in.
+    // The first block starts the service, and the second moves in. Repeating it changes nothing.
     page.blocks.truncate(2);
-    page.blocks[1].text.push_str(LATER);
+    page.blocks[1].text = page.blocks[1].text.repeat(2) + LATER;
     let port = Port::draw().unwrap();
     let here = format!(":{}", port.number());
     page.run(&shell_with_stock(&port), &[(":8080", &here)]);

@@ -19,6 +19,10 @@ use crate::store::{self, DatabaseUrl, Store};
 /// How long to wait for the Redis of the cache.
 const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How far `--before` may be ahead of the database's clock, so that a script can pass its own
+/// current time.
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
     /// Clears every instance's cache. Add --restored after restoring the database.
@@ -80,7 +84,7 @@ pub(crate) enum Logs {
 #[derive(Debug, Args)]
 pub(crate) struct Prune {
     /// Delete anything older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age such as
-    /// 90d.
+    /// 90d (m means minutes).
     #[arg(long, value_parser = cutoff)]
     before: Cutoff,
     #[command(flatten)]
@@ -249,8 +253,9 @@ impl Logs {
         let (url, store) = open_existing(settings).await?;
         let pruned = match *before {
             Cutoff::Time(time) => {
-                ensure_past(time, store.now().await.with_context(|| url.to_string())?)?;
-                store.prune(time).await
+                let now = store.now().await.with_context(|| url.to_string())?;
+                ensure_past(time, now)?;
+                store.prune(time.min(now)).await
             }
             Cutoff::Age(age) => store.prune_older_than(age).await,
         };
@@ -305,7 +310,7 @@ fn cutoff(text: &str) -> Result<Cutoff, &'static str> {
 
 /// Rejects a time in the future, which would delete even the newest request ids.
 fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
-    if time <= now {
+    if time <= now + MAX_CLOCK_SKEW {
         return Ok(());
     }
     let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);
@@ -328,5 +333,12 @@ mod tests {
         for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
             assert!(cutoff(nonsense).is_err(), "{nonsense}");
         }
+    }
+
+    #[test]
+    fn the_prune_cutoff_may_be_a_minute_ahead_of_the_database() {
+        let now = SystemTime::UNIX_EPOCH;
+        assert!(ensure_past(now + Duration::from_secs(60), now).is_ok());
+        assert!(ensure_past(now + Duration::from_secs(61), now).is_err());
     }
 }

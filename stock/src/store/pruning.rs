@@ -178,14 +178,15 @@ async fn last_ids(
     Ok(last_ids)
 }
 
-/// An entry that was written under a wrong clock keeps all later ones in the log.
+/// An entry that was written under a wrong clock keeps all later ones in the log. The remedy waits
+/// for a newer entry, because instances take a change to the newest one for a restore.
 fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
     if let Some(created_at) = entry.created_at.filter(|created_at| *created_at > now) {
         tracing::warn!(
             entry = entry.id,
             created_at = %humantime::format_rfc3339_seconds(created_at),
-            "pruning stops at a log entry that is dated in the future; check the database's clock, and correct \
-             `created_at` of this entry in `product_stock_logs`"
+            "pruning stops at a log entry that is dated in the future; check the database's clock. Once the log has \
+             a newer entry with the right date, correct `created_at` in `product_stock_logs`"
         );
     }
 }

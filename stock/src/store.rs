@@ -299,9 +299,9 @@ impl Store {
         Ok(found)
     }
 
-    /// Executes a statement that commits by itself. It takes a connection of the read pool, so it
-    /// works even if all write connections are waiting for locked rows.
-    async fn autocommit(&self, statement: Statement<'_>) -> Result<(), StoreError> {
+    /// Executes and commits a statement in one round trip. It takes a connection of the read pool,
+    /// so it works even if all write connections are waiting for locked rows.
+    async fn write_alone(&self, statement: Statement<'_>) -> Result<(), StoreError> {
         let mut session = self.reads.session().await?;
         session.execute(statement).await?;
         session.back();

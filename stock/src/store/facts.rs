@@ -38,7 +38,7 @@ impl Store {
     pub(super) async fn try_commit(&self) -> Result<(), StoreError> {
         // A new value each time gives the server something to commit.
         let value = rand::random::<u32>().into();
-        self.autocommit(write("trial", value)).await
+        self.write_alone(write("trial", value)).await
     }
 }
 

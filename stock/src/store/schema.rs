@@ -77,7 +77,7 @@ impl Store {
     pub(crate) async fn try_to_write(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
-            self.autocommit(Statement::new(&TRY_TO_WRITE, [])).await?;
+            self.write_alone(Statement::new(&TRY_TO_WRITE, [])).await?;
         }
         Ok(())
     }

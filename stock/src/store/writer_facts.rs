@@ -70,9 +70,9 @@ impl Store {
             if matches!(self.url, DatabaseUrl::Sqlite(_)) {
                 return self.execute(raise).await.map(drop);
             }
-            // Run the statement with autocommit, so that an instance that freezes cannot keep the
-            // row locked.
-            self.autocommit(raise).await
+            // Send the statement together with its COMMIT, so that an instance that freezes cannot
+            // keep the row locked.
+            self.write_alone(raise).await
         };
         let values = [value];
         self.shared

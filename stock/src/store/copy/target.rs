@@ -9,6 +9,7 @@ use anyhow::{Context as _, ensure};
 use super::BATCH;
 use super::rows::Cells;
 use super::tables::{Table, kept};
+use crate::store::db::mysql::WRITE_GATE;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::schema::COPY_MARK;
 use crate::store::{Store, StoreError};
@@ -91,7 +92,10 @@ impl<'a> Target<'a> {
     /// again.
     pub(super) async fn number_after(&self, table: &Table, last: u64) -> Result<(), StoreError> {
         let text = format!("ALTER TABLE `{}` AUTO_INCREMENT = {}", table.name, last + 1);
-        self.store.autocommit(Statement::new(kept(text), [])).await
+        let mut session = self.store.reads.session().await?;
+        session.text(format!("{WRITE_GATE};{text}")).await?;
+        session.back();
+        Ok(())
     }
 
     /// The next rows after this one, or the first rows.

@@ -34,7 +34,7 @@ use crate::store::{Access, DatabaseLock, StoreError};
 
 pub(in crate::store) use self::pool::Connections;
 pub(in crate::store) use self::server::durability_warnings;
-pub(super) use self::status::WRITE_GATE;
+pub(in crate::store) use self::status::WRITE_GATE;
 
 /// The lock for unlocking expired holds. Instances do not wait for it.
 const EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";

@@ -4,9 +4,9 @@
 //! statement or a transaction is closed, and the database rolls back. A pool would wait until it
 //! can be used again, which may never happen.
 //!
-//! On MySQL and MariaDB, every write passes [`WRITE_GATE`] in a round trip that it needs anyway. A
-//! transaction passes the gate when it begins, and again when it commits. Outside of a transaction,
-//! every statement but a `SELECT` counts as a write.
+//! On MySQL and MariaDB, every write is part of a transaction. That passes [`WRITE_GATE`] when it
+//! begins and again when it commits, in round trips that it needs anyway. If the caller has begun
+//! none, any statement but a `SELECT` gets a transaction of its own.
 
 mod exchange;
 mod watch;
@@ -14,7 +14,7 @@ mod watch;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sqlx::Executor as _;
-use sqlx::mysql::MySql;
+use sqlx::mysql::{MySql, MySqlConnection};
 use sqlx::pool::PoolConnection;
 use sqlx::sqlite::Sqlite;
 
@@ -160,10 +160,10 @@ impl Session {
                         BEGIN.to_owned()
                     }
                 });
-                exchange::as_text(connection, prelude.as_deref(), statements).await
+                exchange::as_text(connection, prelude.as_deref(), statements, None).await
             }
             Driver::MySql(connection, _) if !statements.iter().all(Statement::is_select) => {
-                exchange::as_text(connection, Some(WRITE_GATE), statements).await
+                write_and_commit(connection, statements).await
             }
             Driver::MySql(connection, _) => exchange::on_mysql(connection, statements).await,
             Driver::Sqlite(connection) => exchange::on_sqlite(connection, statements).await,
@@ -209,7 +209,7 @@ impl Session {
     /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain
     /// no input of a user.
     ///
-    /// NOTE: the text must not write, because it does not pass [`WRITE_GATE`].
+    /// NOTE: a text that writes must begin with [`WRITE_GATE`].
     pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
         self.is_used = true;
         let text = sqlx::AssertSqlSafe(text);
@@ -338,6 +338,22 @@ impl Session {
             self.commits.note_full();
         }
     }
+}
+
+/// Runs a whole transaction in one round trip. A statement that commits by itself would not be
+/// safe: it can pass the gate, and then wait for a lock while the server turns read-only.
+async fn write_and_commit(
+    connection: &mut MySqlConnection,
+    statements: &[Statement<'_>],
+) -> Result<Vec<Response>, StoreError> {
+    let begin = format!("{BEGIN};{WRITE_GATE}");
+    let commit = format!("{WRITE_GATE};{COMMIT}");
+    let responses = exchange::as_text(connection, Some(&begin), statements, Some(commit)).await;
+    // The caller may keep using a connection that still responds.
+    if !matches!(responses, Ok(_) | Err(StoreError::Unavailable(_))) {
+        within(ROLLBACK_TIMEOUT, connection.execute("ROLLBACK")).await?;
+    }
+    responses
 }
 
 impl Drop for Session {

@@ -1,7 +1,9 @@
 //! A server that refuses writes.
 
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::store;
+use testkit::eventually;
 
 use crate::support::backends::{Backend, leased, open, sim_locks};
 use crate::support::records::{self, fresh_key, lock, quantity};
@@ -73,4 +75,23 @@ async fn an_open_transaction_does_not_commit_once_the_database_turns_read_only()
     backend.by_hand("SET GLOBAL read_only = 1").await;
     let error = transaction.commit().await.unwrap_err();
     assert_eq!(error.code(), "store_read_only", "{error:?}");
+}
+
+/// A switchover locks the tables first, so a single write can be waiting when it happens.
+#[tokio::test]
+async fn a_write_that_waits_for_a_lock_fails_once_the_database_turns_read_only() {
+    let backend = Backend::own_server().await;
+    let mut operator = MySqlConnection::connect(&backend.url).await.unwrap();
+    operator
+        .execute("FLUSH TABLES WITH READ LOCK")
+        .await
+        .unwrap();
+    let switch_over = async {
+        let waiting = "SELECT id FROM information_schema.processlist WHERE info LIKE 'UPDATE%'";
+        eventually(async || !backend.by_hand(waiting).await.is_empty()).await;
+        let demote = "SET GLOBAL read_only = 1; UNLOCK TABLES";
+        operator.execute(demote).await.unwrap();
+    };
+    let (written, ()) = tokio::join!(backend.store.check_schema(), switch_over);
+    assert_eq!(written.unwrap_err().code(), "store_read_only");
 }

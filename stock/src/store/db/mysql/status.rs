@@ -12,7 +12,7 @@ use super::topology::variables;
 ///
 /// Plain SQL cannot raise an error, so the statement overflows the largest integer, and
 /// `StoreError` recognizes that. The variable is a number or a word, depending on the version.
-pub(in crate::store::db) const WRITE_GATE: &str =
+pub(in crate::store) const WRITE_GATE: &str =
     "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
 
 /// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other

@@ -28,7 +28,7 @@ pub(in crate::store) struct Response {
 type Results<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
 /// Sends statements with their values written into them, as many at once as fit. `prelude` goes
-/// first, and its responses are left out.
+/// first and `ending` last, and their responses are left out.
 ///
 /// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while
 /// it prepares one.
@@ -36,9 +36,10 @@ pub(super) async fn as_text(
     connection: &mut MySqlConnection,
     prelude: Option<&str>,
     statements: &[Statement<'_>],
+    ending: Option<String>,
 ) -> Result<Vec<Response>, StoreError> {
     let mut texts = Vec::from_iter(prelude.map(str::to_owned));
-    for statement in statements.iter().map(filled) {
+    for statement in statements.iter().map(filled).chain(ending) {
         match texts.last_mut() {
             Some(text) if text.len() + statement.len() <= SHARED_BYTES => {
                 text.push(';');
@@ -58,7 +59,11 @@ pub(super) async fn as_text(
         check_written(statements, responses.get(skipped..).unwrap_or_default())?;
         received?;
     }
-    Ok(responses.into_iter().skip(skipped).collect())
+    Ok(responses
+        .into_iter()
+        .skip(skipped)
+        .take(statements.len())
+        .collect())
 }
 
 /// Sends one query after another. The connection prepares each once.

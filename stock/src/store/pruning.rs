@@ -178,8 +178,8 @@ async fn last_ids(
     Ok(last_ids)
 }
 
-/// An entry that was written under a wrong clock keeps all later ones in the log. The remedy waits
-/// for a newer entry, because instances take a change to the newest one for a restore.
+/// An entry that was written under a wrong clock keeps all later ones in the log. The operator must
+/// wait for a newer entry, because instances would mistake an edit of the newest one for a restore.
 fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
     if let Some(created_at) = entry.created_at.filter(|created_at| *created_at > now) {
         tracing::warn!(

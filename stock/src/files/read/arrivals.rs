@@ -56,7 +56,7 @@ impl<'a> ArrivalSearch<'a> {
              {quantity} has what arrived, and not a stock level or what was ordered, use {}",
             shown(&headers[position]),
             self.columns.advice_for_arrival(position),
-            self.columns.any_flag(Role::Quantity, guessed)
+            self.columns.flag_or_placeholder(Role::Quantity, guessed)
         ))
     }
 }

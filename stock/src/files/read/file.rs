@@ -27,6 +27,7 @@ pub(crate) struct StockFile {
     pub(crate) rows: usize,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
+    /// The unread columns with several places. Those that stop a delivery come first.
     unread_places: Vec<UnreadPlaces>,
 }
 
@@ -95,18 +96,19 @@ impl StockFile {
         warnings
     }
 
-    /// The advice for rows with one SKU. Sums come last, because they would sell the units of one
-    /// item or place as those of another.
+    /// The advice for rows with one SKU. `--repeats add` comes last, because it would merge
+    /// different items or warehouses.
     pub(crate) fn advice_for_repeats(&self) -> String {
-        let advice = "If these are different articles, give each a SKU of its own. If it is one \
-            article in several places, --repeats add adds up the quantities";
+        let advice = "If these are different items, give each a SKU of its own. If it is one \
+            item in several places, --repeats add adds up the quantities";
         let Some(&UnreadPlaces { position, .. }) = self.unread_places.first() else {
             return advice.to_owned();
         };
         format!(
             "If the column {} has warehouses, read it with {}. {advice}",
             shown(&self.columns().headers()[position]),
-            self.columns().any_flag(Role::Warehouse, position)
+            self.columns()
+                .flag_or_placeholder(Role::Warehouse, position)
         )
     }
 

@@ -60,7 +60,7 @@ impl UnreadPlaces {
              it with {}, or ignore it with --column warehouse=",
             shown(&columns.headers()[self.position]),
             examples.join(" and "),
-            columns.any_flag(Role::Warehouse, self.position)
+            columns.flag_or_placeholder(Role::Warehouse, self.position)
         )
     }
 }

@@ -4,9 +4,10 @@
 //! statement or a transaction is closed, and the database rolls back. A pool would wait until it
 //! can be used again, which may never happen.
 //!
-//! On MySQL and MariaDB, every write is part of a transaction. That passes [`WRITE_GATE`] when it
-//! begins and again when it commits, in round trips that it needs anyway. If the caller has begun
-//! none, any statement but a `SELECT` gets a transaction of its own.
+//! On MySQL and MariaDB, every write is part of a transaction. The transaction passes
+//! [`WRITE_GATE`] when it begins and again when it commits, in round trips that it needs anyway. If
+//! the caller has begun none, any statement but a `SELECT` gets a transaction of its own. Changes
+//! to the schema commit by themselves, so they pass the gate only before they run.
 
 mod exchange;
 mod watch;

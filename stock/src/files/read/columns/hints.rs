@@ -31,7 +31,11 @@ impl Columns {
     }
 
     /// Like [`flag`](Self::flag), but with a placeholder for a header that would need escapes.
-    pub(in crate::files::read) fn any_flag(&self, role: Role, position: usize) -> String {
+    pub(in crate::files::read) fn flag_or_placeholder(
+        &self,
+        role: Role,
+        position: usize,
+    ) -> String {
         let flag = self.flag(role, position);
         flag.unwrap_or_else(|| format!("--column {}=HEADER", role.name()))
     }
@@ -102,7 +106,7 @@ impl Columns {
             "if {} has the units that this delivery adds, use {}. If it has something else, such \
              as a date or a running total, name another column",
             shown(&self.headers[position]),
-            self.any_flag(Role::Quantity, position)
+            self.flag_or_placeholder(Role::Quantity, position)
         )
     }
 

@@ -35,7 +35,7 @@ impl Columns {
     }
 
     /// Whether a cell in one of the columns of [`find_places`](Self::find_places) names a place.
-    /// Beside `--column available=`, a column such as `Depot` may have another location's units.
+    /// With `--column available=`, a column such as `Depot` may have another location's units.
     pub(in crate::files::read) fn is_place(&self, position: usize, cell: &str) -> bool {
         if self.surely_has_warehouses(position) {
             return !cell.is_empty();

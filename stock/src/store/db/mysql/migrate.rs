@@ -50,7 +50,8 @@ const EXISTS_ALREADY: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
 /// Brings the tables up to date. Other instances wait until the caller has closed the connection.
 pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreError> {
     lock(connection).await?;
-    // The status also shows a member without its group's majority, where a write would hang.
+    // Unlike the write gate, the status also detects a member that has lost its group's majority,
+    // where a write would hang.
     if within(DATABASE_TIMEOUT, Status::of(connection)).await?.role == Role::ReadOnly {
         return Err(StoreError::read_only());
     }

@@ -10,8 +10,9 @@ use super::topology::variables;
 /// Fails on a read-only server, which then skips the statements that were sent behind it. The
 /// server itself does not stop an administrator, whose write to a replica can stop the replication.
 ///
-/// Plain SQL cannot raise an error, so the statement overflows the largest integer, and
-/// `StoreError` recognizes that. The variable is a number or a word, depending on the version.
+/// `SIGNAL` needs a stored program to be conditional, so the statement overflows the largest
+/// integer instead, and `StoreError` recognizes that error. The variable is a number or a word,
+/// depending on the version.
 pub(in crate::store) const WRITE_GATE: &str =
     "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
 

@@ -1,4 +1,4 @@
-//! Runs the transactions that change stock. A [`Job`] goes down, and a [`Verdict`] comes up.
+//! Runs the transactions that change stock. A [`Job`] goes down, and a [`JobResult`] comes up.
 //!
 //! - `commit_loop`: the waiting jobs, and the task that puts them into shared transactions
 //! - `leases`: which record has a lease
@@ -20,12 +20,12 @@
 mod commit_loop;
 pub mod error;
 mod job;
+mod job_result;
 mod leases;
 mod lost_commit;
 mod stuck_keys;
 mod stuck_rows;
 mod transaction;
-mod verdict;
 mod waits;
 
 use std::sync::Arc;
@@ -35,9 +35,9 @@ use redlock::Redlock;
 
 use self::commit_loop::Queue;
 pub(crate) use self::job::{Forwarded, Job};
+pub(crate) use self::job_result::{JobError, JobResult};
 pub(crate) use self::leases::Queuing;
 use self::transaction::{Leases, Outcome, Runner};
-pub(crate) use self::verdict::{Failure, Verdict};
 pub(crate) use self::waits::{Timeline, Wait, Waits};
 use crate::metrics::Meters;
 use crate::store::{LockWait, Store};
@@ -96,7 +96,7 @@ impl Engine {
     }
 
     /// Applies a job completely or not at all, and returns when that is durable.
-    pub(crate) async fn run(&self, job: Job) -> Verdict {
+    pub(crate) async fn run(&self, job: Job) -> JobResult {
         job.request.check()?;
         match &self.queue {
             Some(queue) => queue.submit(job, self.wait).await,
@@ -106,7 +106,7 @@ impl Engine {
 
     /// Runs a job in a transaction of its own. While one of its keys is taken, the job waits
     /// without locking its rows.
-    async fn run_alone(&self, job: &Job) -> Verdict {
+    async fn run_alone(&self, job: &Job) -> JobResult {
         let leases = Leases::new();
         loop {
             let mut outcomes = self.runner.run([job], LockWait::Long, &leases).await;
@@ -121,7 +121,7 @@ impl Engine {
 
     /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another
     /// transaction keeps a row locked, because clients need the connection.
-    pub(crate) async fn run_together(&self, jobs: Vec<Job>) -> Vec<Verdict> {
+    pub(crate) async fn run_together(&self, jobs: Vec<Job>) -> Vec<JobResult> {
         if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {
             return vec![Err(invalid.into()); jobs.len()];
         }

@@ -22,7 +22,7 @@ use crate::domain::code::Code;
 use crate::domain::hold::Hold;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
-use crate::engine::{Failure, Job, Verdict};
+use crate::engine::{Job, JobError, JobResult};
 use crate::error_chain::chain;
 use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
@@ -200,9 +200,9 @@ struct Pass {
 
 impl Pass {
     /// Counts the outcome of the holds of a job.
-    fn add(&mut self, job: &Job, verdict: Verdict) {
+    fn add(&mut self, job: &Job, verdict: JobResult) {
         let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
-        match verdict.map_err(Failure::into_error) {
+        match verdict.map_err(JobError::into_error) {
             Ok(answer) if !answer.replayed => count(&mut self.report.expired, job, "expired"),
             Err(error) if !changed.contains(&error.code()) => {
                 count(&mut self.report.failed, job, "failed");

@@ -20,7 +20,7 @@ use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, Request};
 use crate::domain::unit_of_work::{Answer, Rejection};
-use crate::engine::{Failure, Job, Verdict};
+use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Creation, Store};
 
 pub use futures_util::future::BoxFuture;
@@ -66,14 +66,14 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// Like `apply`, but a failure has more details, such as the rejected line. The repositories of
     /// this crate implement `run`, and their `apply` converts its result.
     #[doc(hidden)]
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?.into()) })
     }
 
     /// Runs background jobs that share a record, in one transaction where the repository can.
     /// Returns their verdicts in the same order.
     #[doc(hidden)]
-    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         let verdicts = stream::iter(jobs).map(|job| self.run(job));
         Box::pin(verdicts.buffered(EACH_AT_ONCE).collect())
     }
@@ -136,9 +136,9 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
 
 /// Converts a verdict into the result type of the public API.
 pub(crate) async fn public_view(
-    verdict: impl Future<Output = Verdict>,
+    verdict: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {
-    Ok(verdict.await.map_err(Failure::into_error)?.answer)
+    Ok(verdict.await.map_err(JobError::into_error)?.answer)
 }
 
 /// Where a read has found its record: in one of the two caches, or in the database.

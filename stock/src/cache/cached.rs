@@ -16,7 +16,7 @@ use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::{Answer, Rejection};
-use crate::engine::{Failure, Job, Verdict};
+use crate::engine::{Job, JobError, JobResult};
 use crate::finish_on_drop::FinishOnDrop;
 use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository, public_view};
@@ -179,7 +179,7 @@ impl Cached {
     }
 
     /// Runs a job, and caches what its verdict shows.
-    async fn run_and_keep(self, job: Job) -> Verdict {
+    async fn run_and_keep(self, job: Job) -> JobResult {
         let stamp = self.shared.local.stamp();
         let keys = job.keys.clone();
         let verdict = self.inner.run(job).await;
@@ -187,7 +187,7 @@ impl Cached {
         verdict
     }
 
-    async fn run_together_and_keep(self, jobs: Vec<Job>) -> Vec<Verdict> {
+    async fn run_together_and_keep(self, jobs: Vec<Job>) -> Vec<JobResult> {
         let stamp = self.shared.local.stamp();
         let keys: Vec<_> = jobs.iter().map(|job| job.keys.clone()).collect();
         let verdicts = self.inner.run_together(jobs).await;
@@ -198,7 +198,7 @@ impl Cached {
     }
 
     /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
-    async fn learn(&self, verdict: &Verdict, keys: Vec<StockKey>, stamp: ReadStamp) {
+    async fn learn(&self, verdict: &JobResult, keys: Vec<StockKey>, stamp: ReadStamp) {
         match verdict {
             // The request was a retry, so its response repeats the records of the first response,
             // which may be outdated by now. Do not cache them. Note only their versions, so that
@@ -213,7 +213,7 @@ impl Cached {
                     self.committed(*record, stamp);
                 }
             }
-            Err(Failure::Rejected {
+            Err(JobError::Rejected {
                 rejection: Rejection::NotFound { .. } | Rejection::Conflict { .. },
                 ..
             }) => {}
@@ -221,11 +221,11 @@ impl Cached {
             // current records. Read them again, so that the cache does not show units that are
             // sold. This happens with a `StockRepository` from another crate, whose rejections
             // never include records.
-            Err(Failure::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
+            Err(JobError::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
                 Box::pin(self.catch_up(keys)).await;
             }
-            Err(Failure::Rejected { records, .. }) => self.keep_news(records, stamp),
-            Err(Failure::Error(RepositoryError::OutcomeUnknown { .. })) => self.invalidate(keys),
+            Err(JobError::Rejected { records, .. }) => self.keep_news(records, stamp),
+            Err(JobError::Error(RepositoryError::OutcomeUnknown { .. })) => self.invalidate(keys),
             Err(_) => {}
         }
     }
@@ -310,11 +310,11 @@ impl StockRepository for Cached {
         Box::pin(public_view(self.run(Job::new(request))))
     }
 
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(FinishOnDrop::new(self.clone().run_and_keep(job)))
     }
 
-    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         Box::pin(FinishOnDrop::new(self.clone().run_together_and_keep(jobs)))
     }
 

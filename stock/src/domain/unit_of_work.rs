@@ -5,8 +5,8 @@
 //! module uses neither databases nor locks.
 
 mod changed;
-mod done;
 mod draft;
+mod full_answer;
 mod limits;
 mod lines;
 mod losses;
@@ -29,7 +29,7 @@ use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{Change, OrderKind, Request, RequestId, WholeOrder};
 
 pub use self::changed::Changed;
-pub(crate) use self::done::Done;
+pub(crate) use self::full_answer::FullAnswer;
 pub(crate) use self::rejection::Rejected;
 pub use self::rejection::Rejection;
 
@@ -86,7 +86,7 @@ impl UnitOfWork {
 
     /// Applies a request completely or not at all. If it was applied before, it changes nothing and
     /// gets its first response.
-    pub(crate) fn decide(&mut self, request: &Request) -> Result<Done, Rejected> {
+    pub(crate) fn decide(&mut self, request: &Request) -> Result<FullAnswer, Rejected> {
         let request_id = request.request_id.clone();
         let known = self.known.get(&request_id).cloned();
         let replayed = known.is_some();
@@ -105,7 +105,7 @@ impl UnitOfWork {
             }
         };
         let first = self.entries[entries].first();
-        Ok(Done {
+        Ok(FullAnswer {
             lost_lines: first.map(|it| it.lost_lines.clone()).unwrap_or_default(),
             answer: Answer {
                 request_id,

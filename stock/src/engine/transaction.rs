@@ -24,9 +24,9 @@ use self::planted as steps_in_use;
 use self::steps as steps_in_use;
 use super::error::RepositoryError;
 use super::job::Job;
+use super::job_result::{JobError, JobResult};
 use super::lost_commit::find_commit;
 use super::stuck_keys::{SEARCH_TIMEOUT, StuckKeys};
-use super::verdict::{Failure, Verdict};
 use super::waits::Wait;
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
@@ -42,7 +42,7 @@ pub(super) type Leases = HashMap<StockKey, Lease>;
 /// The result of a transaction for one job: a verdict, or a reason to queue the job again.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    Decided(Verdict),
+    Decided(JobResult),
     /// Other transactions keep these rows locked. Each has the version from the last read.
     RowsLocked(Vec<(StockKey, u64)>),
     /// Another transaction has inserted a unique key that the job needs, and may not have ended
@@ -58,7 +58,7 @@ pub(super) enum Outcome {
 
 impl Outcome {
     /// The verdict of a job that is not queued again.
-    pub(super) fn without_retry(self) -> Verdict {
+    pub(super) fn without_retry(self) -> JobResult {
         match self {
             Self::Decided(verdict) => verdict,
             Self::RowsLocked(_) | Self::KeyTaken | Self::NeedsLease { .. } => {
@@ -143,7 +143,7 @@ struct Batch<'a, 'j> {
 
 impl Batch<'_, '_> {
     /// Runs one transaction. Returns the verdicts of the jobs that are still in the batch.
-    async fn attempt(&mut self) -> Result<Vec<Verdict>, StoreError> {
+    async fn attempt(&mut self) -> Result<Vec<JobResult>, StoreError> {
         self.wait_for(Wait::Connection);
         let mut transaction = steps_in_use::begin(self).await?;
         let (verdicts, entries) = match self.write(&mut transaction).await {
@@ -182,7 +182,7 @@ impl Batch<'_, '_> {
     async fn write(
         &mut self,
         transaction: &mut Transaction,
-    ) -> Result<(Vec<Verdict>, Option<Vec<Entry>>), StoreError> {
+    ) -> Result<(Vec<JobResult>, Option<Vec<Entry>>), StoreError> {
         self.wait_for(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
         self.wait_for(Wait::Database);
@@ -234,7 +234,7 @@ impl Batch<'_, '_> {
     }
 
     /// Applies the requests to the rows, in memory.
-    fn decide(&self, locked: Locked) -> (Vec<Verdict>, Changeset) {
+    fn decide(&self, locked: Locked) -> (Vec<JobResult>, Changeset) {
         let mut work = UnitOfWork::default();
         for row in locked.rows {
             let lease = self.leases.get(&row.record.key);
@@ -252,7 +252,7 @@ impl Batch<'_, '_> {
         work.put_logged(locked.logged);
         let verdicts = self.jobs().map(|job| {
             work.decide(&job.request)
-                .map_err(|rejected| Failure::rejected(rejected, work.records(&job.keys)))
+                .map_err(|rejected| JobError::rejected(rejected, work.records(&job.keys)))
         });
         (verdicts.collect(), work.finish())
     }
@@ -293,8 +293,8 @@ impl Batch<'_, '_> {
     }
 }
 
-fn unknown(job: &Job, source: &StoreError) -> Verdict {
-    Err(Failure::Error(RepositoryError::OutcomeUnknown {
+fn unknown(job: &Job, source: &StoreError) -> JobResult {
+    Err(JobError::Error(RepositoryError::OutcomeUnknown {
         request_id: job.request.request_id.clone(),
         source: source.clone(),
     }))

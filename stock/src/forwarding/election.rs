@@ -23,7 +23,7 @@ use super::identity::OWNER_PREFIX;
 use super::member::Member;
 use super::peer::Peer;
 use crate::domain::code::Code;
-use crate::engine::{Failure, Verdict};
+use crate::engine::{JobError, JobResult};
 use crate::error_chain::chain;
 use crate::metrics::Counted;
 use crate::repository::RepositoryError;
@@ -80,14 +80,14 @@ impl Election {
 
     /// Gives up the lease if the verdict of a local transaction shows that this instance cannot
     /// commit.
-    pub(super) fn note_verdict(&self, verdict: &Verdict) {
+    pub(super) fn note_verdict(&self, verdict: &JobResult) {
         let cannot_commit = [
             Code::StoreUnavailable,
             Code::StoreReadOnly,
             Code::StoreFull,
             Code::OutcomeUnknown,
         ];
-        let Err(Failure::Error(error)) = verdict else {
+        let Err(JobError::Error(error)) = verdict else {
             return;
         };
         let is_denied = matches!(error, RepositoryError::Store(error) if error.is_denied());

@@ -13,7 +13,7 @@ use super::wire::{Reply, WireJob, WireRequest};
 use crate::domain::operation::StockKey;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Failure, Job, Verdict, Wait};
+use crate::engine::{Job, JobError, JobResult, Wait};
 use crate::repository::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::store::Store;
 use crate::store::conflict::Cause;
@@ -49,7 +49,7 @@ impl Sender {
         self.busy.lock().list(Instant::now())
     }
 
-    async fn route(&self, job: Job) -> Verdict {
+    async fn route(&self, job: Job) -> JobResult {
         job.request.check()?;
         // If a request that was forwarded to another instance got no response, that instance might
         // still commit it. This job may be a retry of that request. So first raise the fence, a
@@ -70,7 +70,7 @@ impl Sender {
     /// Sends the job to the writer. Returns `None` if the writer has not applied the job and never
     /// will, so that the caller can run it locally. If the outcome is unknown, raises the fence and
     /// decides the job here.
-    async fn forward(&self, job: &Job, writer: &Peer) -> Option<Verdict> {
+    async fn forward(&self, job: &Job, writer: &Peer) -> Option<JobResult> {
         let fence = self.fence.value();
         let left = self.request_timeout.saturating_sub(job.arrived.elapsed());
         let wait = left.min(FORWARDED_QUEUE_WAIT);
@@ -101,7 +101,7 @@ impl Sender {
 
     /// Decides a job that the writer may have applied. Once the fence is raised, the log has the
     /// job or never will.
-    async fn settle(&self, job: &Job) -> Verdict {
+    async fn settle(&self, job: &Job) -> JobResult {
         let request_id = job.request.request_id.clone();
         let verdict = match self.fence.end_doubt(self.store()).await {
             Ok(()) => self.run_locally(job.clone()).await,
@@ -112,9 +112,9 @@ impl Sender {
                 done.replayed = done.replayed && !self.was_logged_since_arrival(job).await;
                 return Ok(done);
             }
-            Err(Failure::Error(RepositoryError::Store(source))) => source,
-            Err(Failure::Error(RepositoryError::OutcomeUnknown { source, .. })) => source,
-            Err(Failure::Error(_)) => Cause::NotBegunInTime.into(),
+            Err(JobError::Error(RepositoryError::Store(source))) => source,
+            Err(JobError::Error(RepositoryError::OutcomeUnknown { source, .. })) => source,
+            Err(JobError::Error(_)) => Cause::NotBegunInTime.into(),
             decided => return decided,
         };
         Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
@@ -127,7 +127,7 @@ impl Sender {
         matches!(age, Ok(Some(age)) if age <= job.arrived.elapsed())
     }
 
-    async fn run_locally(&self, job: Job) -> Verdict {
+    async fn run_locally(&self, job: Job) -> JobResult {
         let verdict = self.local.run(job).await;
         self.election.note_verdict(&verdict);
         verdict
@@ -143,7 +143,7 @@ impl StockRepository for Sender {
         Box::pin(public_view(self.route(Job::new(request))))
     }
 
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(self.route(job))
     }
 }

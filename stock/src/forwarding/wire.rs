@@ -17,8 +17,8 @@ use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
-use crate::domain::unit_of_work::{Answer, Done, Rejection};
-use crate::engine::{Failure, Verdict};
+use crate::domain::unit_of_work::{Answer, FullAnswer, Rejection};
+use crate::engine::{JobError, JobResult};
 
 /// The prefix of all paths between instances. These paths need no API token.
 pub(crate) const PREFIX: &str = "/internal/";
@@ -99,10 +99,10 @@ pub(super) enum Shortage {
 /// A record's id, product id, key, units (available, locked, reserved), and version.
 pub(super) type Record = (u64, u64, Key, [u64; 3], u64);
 
-impl From<Verdict> for Reply {
-    fn from(verdict: Verdict) -> Self {
+impl From<JobResult> for Reply {
+    fn from(verdict: JobResult) -> Self {
         match verdict {
-            Ok(Done { answer, lost_lines }) => Self::Done {
+            Ok(FullAnswer { answer, lost_lines }) => Self::Done {
                 lost: lost_lines
                     .iter()
                     .map(|it| (of_key(it.key), it.quantity))
@@ -110,7 +110,7 @@ impl From<Verdict> for Reply {
                 records: answer.records.iter().map(of_record).collect(),
                 replayed: answer.replayed,
             },
-            Err(Failure::Rejected {
+            Err(JobError::Rejected {
                 rejection: Rejection::Refused { key, reason },
                 line,
                 records,
@@ -120,11 +120,11 @@ impl From<Verdict> for Reply {
                 line,
                 records: records.iter().map(of_record).collect(),
             }),
-            Err(Failure::NeedsRows { keys, .. }) => {
+            Err(JobError::NeedsRows { keys, .. }) => {
                 Self::NeedsRows(keys.into_iter().map(of_key).collect())
             }
-            Err(Failure::OtherFence(value)) => Self::OtherFence(value),
-            Err(Failure::Error(error)) if error.code() == Code::OutcomeUnknown => Self::Unknown,
+            Err(JobError::OtherFence(value)) => Self::OtherFence(value),
+            Err(JobError::Error(error)) if error.code() == Code::OutcomeUnknown => Self::Unknown,
             Err(_) => Self::Returned,
         }
     }
@@ -133,7 +133,7 @@ impl From<Verdict> for Reply {
 impl Reply {
     /// The verdict of this request. `None` if the writer has not decided it, or the reply is
     /// damaged.
-    pub(super) fn verdict(self, request: &Request) -> Option<Verdict> {
+    pub(super) fn verdict(self, request: &Request) -> Option<JobResult> {
         let parsed =
             |records: Vec<Record>| records.into_iter().map(record).collect::<Option<Vec<_>>>();
         match self {
@@ -141,7 +141,7 @@ impl Reply {
                 records,
                 replayed,
                 lost,
-            } => Some(Ok(Done {
+            } => Some(Ok(FullAnswer {
                 answer: Answer {
                     request_id: request.request_id.clone(),
                     records: parsed(records)?,
@@ -154,12 +154,12 @@ impl Reply {
                 shortage,
                 line,
                 records,
-            } => Some(Err(Failure::Rejected {
+            } => Some(Err(JobError::Rejected {
                 rejection: Rejection::refused(key(short)?, shortage.refusal()?),
                 line,
                 records: parsed(records)?,
             })),
-            Self::NeedsRows(keys) => Some(Err(Failure::NeedsRows {
+            Self::NeedsRows(keys) => Some(Err(JobError::NeedsRows {
                 order_id: request.order.as_ref()?.order_id.clone(),
                 keys: keys.into_iter().map(key).collect::<Option<_>>()?,
             })),

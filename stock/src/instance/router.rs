@@ -6,7 +6,7 @@ use parking_lot::RwLock;
 
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Job, Verdict};
+use crate::engine::{Job, JobResult};
 use crate::repository::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::store::Store;
 
@@ -40,7 +40,7 @@ impl StockRepository for Router {
         Box::pin(public_view(self.run(Job::new(request))))
     }
 
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         match self.sender.read().as_ref().and_then(Weak::upgrade) {
             Some(sender) => Box::pin(async move { sender.run(job).await }),
             None => self.local.run(job),
@@ -48,7 +48,7 @@ impl StockRepository for Router {
     }
 
     /// Background jobs are never forwarded.
-    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         self.local.run_together(jobs)
     }
 }

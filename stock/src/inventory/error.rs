@@ -12,7 +12,7 @@ use crate::domain::record::StockRecord;
 use crate::domain::request::{InvalidRequest, OrderId};
 use crate::domain::sku::{InvalidSku, Sku};
 use crate::domain::unit_of_work::Rejection;
-use crate::engine::Failure;
+use crate::engine::JobError;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
 
@@ -178,9 +178,9 @@ impl Error {
 
     /// The error of a request, with the line that has caused it, if one has. `keys` has the record
     /// of each line.
-    pub(super) fn of_failure(failure: Failure, keys: &[StockKey]) -> Self {
+    pub(super) fn of_failure(failure: JobError, keys: &[StockKey]) -> Self {
         let line = match &failure {
-            Failure::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
+            JobError::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
             _ => None,
         };
         let error = Self::from(match failure.into_error() {

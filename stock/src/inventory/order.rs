@@ -11,7 +11,7 @@ use crate::domain::code::Code;
 use crate::domain::hold_row::LostLine;
 use crate::domain::order::{OrderRequest, Verb};
 use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
-use crate::domain::unit_of_work::{Answer, Done};
+use crate::domain::unit_of_work::{Answer, FullAnswer};
 use crate::repository::{BoxFuture, run_order};
 
 /// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second
@@ -93,7 +93,7 @@ impl Inventory {
     }
 
     /// Like [`apply_order`](Self::apply_order), with all that is known of the result.
-    pub(crate) async fn run_order(&self, request: OrderRequest) -> Result<Done, Error> {
+    pub(crate) async fn run_order(&self, request: OrderRequest) -> Result<FullAnswer, Error> {
         let keys = request.line_keys();
         let order_id = request.order_id.clone();
         let is_lock = matches!(request.verb, Verb::Lock { .. });

@@ -57,7 +57,7 @@ impl Inventory {
     ) -> Vec<Result<Answer, Error>> {
         let jobs = requests.map(Job::new).collect();
         let verdicts = self.repository().run_together(jobs).await.into_iter();
-        let result = |verdict: crate::engine::Verdict| match verdict {
+        let result = |verdict: crate::engine::JobResult| match verdict {
             Ok(done) => Ok(done.answer),
             Err(failure) => Err(Error::of_failure(failure, &[])),
         };

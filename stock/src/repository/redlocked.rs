@@ -14,7 +14,7 @@ use redlock::Redlock;
 use super::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Engine, Job, Queuing, Transactions, Verdict};
+use crate::engine::{Engine, Job, JobResult, Queuing, Transactions};
 use crate::store::Store;
 
 /// Group commit under leases.
@@ -70,11 +70,11 @@ impl StockRepository for Redlocked {
         Box::pin(public_view(self.engine.run(Job::new(request))))
     }
 
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(self.engine.run(job))
     }
 
-    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         Box::pin(self.engine.run_together(jobs))
     }
 }

@@ -61,7 +61,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId};
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Job, Verdict};
+use crate::engine::{Job, JobResult};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
@@ -233,12 +233,12 @@ impl StockRepository for Resident {
         Box::pin(public_view(self.run(Job::new(request))))
     }
 
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(async move { self.run_with_retries(&job.request).await })
     }
 
     /// All jobs wait for the same commit loop, so they share its transactions.
-    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         Box::pin(join_all(jobs.into_iter().map(|job| self.run(job))))
     }
 

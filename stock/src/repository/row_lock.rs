@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Engine, Job, Transactions, Verdict};
+use crate::engine::{Engine, Job, JobResult, Transactions};
 use crate::store::Store;
 
 /// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of
@@ -36,11 +36,11 @@ impl StockRepository for RowLock {
         Box::pin(public_view(self.engine.run(Job::new(request))))
     }
 
-    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(self.engine.run(job))
     }
 
-    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         Box::pin(self.engine.run_together(jobs))
     }
 }

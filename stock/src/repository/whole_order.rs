@@ -12,7 +12,7 @@ use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::order::OrderRequest;
 use crate::domain::request::{OrderKind, Portion, Request, WholeOrder};
-use crate::engine::{Failure, Job, Verdict};
+use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Store, StoreError};
 
 /// The most attempts for a request whose transaction keeps finding that it needs other rows.
@@ -22,7 +22,7 @@ const ATTEMPTS: u32 = 8;
 pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository: &R,
     order: OrderRequest,
-) -> Verdict {
+) -> JobResult {
     let request = order.request()?;
     if request.order_kind() != Some(&OrderKind::Lock { customer: None }) {
         // A request such as a payment must see all units that its order or customer holds. Some may
@@ -41,8 +41,8 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     for _ in 1..ATTEMPTS {
         note_warehouses(store, &job.keys);
         match repository.run(job).await {
-            Err(Failure::NeedsRows { keys, .. }) => needed.extend(keys),
-            contended @ Err(Failure::Error(RepositoryError::LockContended { .. })) => {
+            Err(JobError::NeedsRows { keys, .. }) => needed.extend(keys),
+            contended @ Err(JobError::Error(RepositoryError::LockContended { .. })) => {
                 // The job could not get the lock of a record. That may be the wrong record, because
                 // `likely_rows` guesses the default warehouse for a line that names none. Note
                 // whether the order has units in other warehouses, so that the client's retry looks

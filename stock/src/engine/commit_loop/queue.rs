@@ -13,9 +13,9 @@ use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::error::RepositoryError;
 use crate::engine::job::Job;
+use crate::engine::job_result::JobResult;
 use crate::engine::leases::Queuing;
 use crate::engine::transaction::Runner;
-use crate::engine::verdict::Verdict;
 use crate::failpoint;
 use crate::store::StoreError;
 
@@ -37,7 +37,7 @@ impl Queue {
 
     /// Waits for the verdict of a job, which must begin within `wait` of its arrival. A job that
     /// has begun continues if this future is dropped.
-    pub(in crate::engine) async fn submit(&self, job: Job, wait: Duration) -> Verdict {
+    pub(in crate::engine) async fn submit(&self, job: Job, wait: Duration) -> JobResult {
         let request_id = job.request.request_id.clone();
         let (queued, verdict) = Queued::new(job, wait);
         self.jobs
@@ -62,7 +62,7 @@ impl Queue {
 }
 
 /// A planted bug: responds before the commit if that takes more than a moment. The job goes on.
-async fn respond_early(request_id: RequestId, verdict: oneshot::Receiver<Verdict>) -> Verdict {
+async fn respond_early(request_id: RequestId, verdict: oneshot::Receiver<JobResult>) -> JobResult {
     match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(verdict)).await {
         Ok(Ok(Ok(verdict))) => verdict,
         _ => Ok(Answer {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use crate::engine::job::Job;
-use crate::engine::verdict::Verdict;
+use crate::engine::job_result::JobResult;
 use crate::engine::waits::Wait;
 
 /// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which
@@ -28,11 +28,11 @@ pub(super) struct Queued {
     /// The job joins no transaction before this time.
     paused_until: Option<Instant>,
     /// Closed if the caller was cancelled.
-    caller: oneshot::Sender<Verdict>,
+    caller: oneshot::Sender<JobResult>,
 }
 
 impl Queued {
-    pub(super) fn new(job: Job, wait: Duration) -> (Self, oneshot::Receiver<Verdict>) {
+    pub(super) fn new(job: Job, wait: Duration) -> (Self, oneshot::Receiver<JobResult>) {
         job.waits.begin(Wait::Queue);
         let (caller, verdict) = oneshot::channel();
         let queued = Self {
@@ -46,7 +46,7 @@ impl Queued {
         (queued, verdict)
     }
 
-    pub(super) fn finish(self, verdict: Verdict) {
+    pub(super) fn finish(self, verdict: JobResult) {
         let _ = self.caller.send(verdict);
     }
 

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 use super::*;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, Request};
-use crate::engine::{Job, Verdict};
+use crate::engine::{Job, JobResult};
 use crate::metrics::Meters;
 use crate::store;
 
@@ -35,7 +35,7 @@ fn key(variant: u64) -> StockKey {
 }
 
 /// Returns a request for records 1 and 2, and the receiver of its response.
-fn basket(wait: Duration) -> (Queued, oneshot::Receiver<Verdict>) {
+fn basket(wait: Duration) -> (Queued, oneshot::Receiver<JobResult>) {
     let changes =
         [1, 2].map(|variant| Change::new(key(variant), Operation::Lock, Quantity::new(1).unwrap()));
     Queued::new(Job::new(Request::batch(changes.into())), wait)

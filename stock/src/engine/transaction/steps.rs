@@ -9,7 +9,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::unit_of_work::Changeset;
 use crate::engine::error::RepositoryError;
-use crate::engine::verdict::Failure;
+use crate::engine::job_result::JobError;
 use crate::store::conflict::Cause;
 use crate::store::{LockWait, Locked, Needs, StoreError, Transaction};
 
@@ -44,7 +44,7 @@ pub(super) async fn lock(
     remove_stale(batch, &locked.rows);
     batch.remove(|job| {
         let is_fenced = job.forwarded?.fence != locked.fence;
-        is_fenced.then_some(Outcome::Decided(Err(Failure::OtherFence(locked.fence))))
+        is_fenced.then_some(Outcome::Decided(Err(JobError::OtherFence(locked.fence))))
     });
     for job in batch.jobs() {
         batch.meters.waits.record(job.arrived.elapsed());

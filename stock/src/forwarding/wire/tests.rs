@@ -41,7 +41,7 @@ fn forwarded_requests_round_trip_in_the_pinned_wire_format() {
 #[test]
 fn replies_to_forwarded_requests_round_trip_in_the_pinned_wire_format() {
     let request = &requests()[0];
-    let text_of = |verdict: Verdict| serde_json::to_string(&Reply::from(verdict)).unwrap();
+    let text_of = |verdict: JobResult| serde_json::to_string(&Reply::from(verdict)).unwrap();
     let lines = Vec::from_iter(verdicts().into_iter().map(text_of));
     assert_pinned("replies.txt", &lines);
 
@@ -194,7 +194,7 @@ fn baskets() -> Vec<Request> {
 }
 
 /// A verdict for every kind of reply.
-fn verdicts() -> Vec<Verdict> {
+fn verdicts() -> Vec<JobResult> {
     let key = stock_key([1, 2]);
     let records = vec![record((102, 11, [1, 2], [3, 4, 5], 6)).unwrap()];
     let request_id = RequestId::new("lock").unwrap();
@@ -204,22 +204,22 @@ fn verdicts() -> Vec<Verdict> {
             records: records.clone(),
             replayed,
         };
-        Ok(Done { answer, lost_lines })
+        Ok(FullAnswer { answer, lost_lines })
     };
     let lost = [Some(2), None].map(|quantity| LostLine { key, quantity });
     let mut verdicts = vec![done(false, Vec::new()), done(true, lost.to_vec())];
     verdicts.extend(shortages().map(|shortage| {
         let rejected = Rejection::refused(key, shortage).at(1);
-        Err(Failure::rejected(rejected, records.clone()))
+        Err(JobError::rejected(rejected, records.clone()))
     }));
-    let needs_rows = Failure::NeedsRows {
+    let needs_rows = JobError::NeedsRows {
         order_id: OrderId::new("a").unwrap(),
         keys: vec![key],
     };
     let lost_commit = StoreError::Unknown(Box::new(Cause::RowChanged.into()));
     verdicts.extend([
         Err(needs_rows),
-        Err(Failure::OtherFence(8)),
+        Err(JobError::OtherFence(8)),
         Err(Rejection::NotFound { key }.into()),
         Err(lost_commit.into()),
     ]);

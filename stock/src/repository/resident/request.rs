@@ -12,7 +12,7 @@ use crate::domain::code::Code;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
-use crate::engine::{Failure, Job, Verdict};
+use crate::engine::{Job, JobError, JobResult};
 use crate::error_chain::chain;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
@@ -31,7 +31,7 @@ const SEARCH: Duration = Duration::from_secs(2);
 
 impl Resident {
     /// Applies a request, and tries again after temporary errors.
-    pub(super) async fn run_with_retries(&self, request: &Request) -> Verdict {
+    pub(super) async fn run_with_retries(&self, request: &Request) -> JobResult {
         request.check()?;
         let until = Instant::now() + self.patience;
         let mut lost = None;
@@ -67,7 +67,7 @@ impl Resident {
         }
     }
 
-    async fn attempt(&self, request: &Request) -> Verdict {
+    async fn attempt(&self, request: &Request) -> JobResult {
         let id = &request.request_id;
         // A request that runs in the database first claims its id in Redis, so that no order can
         // use the same id meanwhile. A request that unlocks an expired hold skips the claim,
@@ -86,7 +86,7 @@ impl Resident {
     }
 
     /// Applies a request in the database, while no order can take its id.
-    async fn with_claim(&self, id: &RequestId, work: impl Future<Output = Verdict>) -> Verdict {
+    async fn with_claim(&self, id: &RequestId, work: impl Future<Output = JobResult>) -> JobResult {
         let claim = loop {
             match self.redis.claim(id).await? {
                 Some(claim) => break claim,
@@ -108,7 +108,7 @@ impl Resident {
     }
 
     /// Places an order in Redis.
-    async fn order(&self, request: &Request) -> Verdict {
+    async fn order(&self, request: &Request) -> JobResult {
         // If a record was recently sold out, first ask Redis whether it still is. The empty text
         // makes `take` check the stock without placing the order. This saves a database query for
         // each buyer of a sold-out record: `reject` checks whether the request is a retry, so the
@@ -183,7 +183,7 @@ impl Resident {
     }
 
     /// Rejects an order for which these rows have too few units, unless this very order has them.
-    async fn reject(&self, request: &Request, rows: &[CachedRow]) -> Verdict {
+    async fn reject(&self, request: &Request, rows: &[CachedRow]) -> JobResult {
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
         }
@@ -218,7 +218,7 @@ impl Resident {
     }
 
     /// The response to an order whose id Redis knows. Frees the id if its request was rejected.
-    async fn first_response(&self, request: &Request) -> Verdict {
+    async fn first_response(&self, request: &Request) -> JobResult {
         let id = &request.request_id;
         // NOTE: ask Redis about the id before searching the database's log. An order moves from
         // Redis to the log. If the log were read first, an order that moves between the two reads
@@ -241,7 +241,7 @@ impl Resident {
     }
 
     /// The first response to a request that the log has, or a conflict. Changes no resident record.
-    async fn replay_from_log(&self, request: &Request) -> Verdict {
+    async fn replay_from_log(&self, request: &Request) -> JobResult {
         let request = Request {
             resident_access: ResidentAccess::InEpochs(Vec::new()),
             ..request.clone()
@@ -250,7 +250,7 @@ impl Resident {
     }
 
     /// Changes records in the database, and tells Redis.
-    async fn change(&self, request: &Request) -> Verdict {
+    async fn change(&self, request: &Request) -> JobResult {
         self.sync.written(&request.keys(), self.patience).await?;
         let answer = self
             .writer
@@ -272,7 +272,7 @@ impl Resident {
     }
 
     /// Ends the residence of records and changes them in the database.
-    async fn change_released(&self, request: &Request) -> Verdict {
+    async fn change_released(&self, request: &Request) -> JobResult {
         let keys = request.keys();
         let change = async { self.writer.run(Job::new(request.clone())).await };
         // Box this large future. Otherwise the future of every request would reserve room for it.
@@ -295,7 +295,7 @@ pub(super) async fn are_logged(
 }
 
 /// The records after each change of an order, from the records before it, which are sorted by key.
-fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, Failure> {
+fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, JobError> {
     let mut records: Vec<_> = rows.iter().filter_map(CachedRow::promised).collect();
     let changes = request.changes.iter().enumerate().map(|(index, change)| {
         let found = records.binary_search_by_key(&change.key, |record| record.key);
@@ -303,7 +303,7 @@ fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecor
         let levels = record.levels.apply(change.operation, change.quantity);
         record.levels = levels.map_err(|reason| {
             let rejection = Rejection::refused(change.key, reason);
-            Failure::rejected(rejection.at(index), Vec::new())
+            JobError::rejected(rejection.at(index), Vec::new())
         })?;
         Ok(*record)
     });

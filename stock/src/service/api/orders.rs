@@ -19,7 +19,7 @@ use super::operations::respond;
 use super::response::Records;
 use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
-use crate::domain::unit_of_work::Done;
+use crate::domain::unit_of_work::FullAnswer;
 use crate::inventory::{Call, MoveOrder, Order};
 use crate::service::app::{App, WritePermit};
 use crate::service::problem::{Code, Problem};
@@ -225,7 +225,7 @@ async fn respond_to_order(
     let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
     let work = async move { inventory.run_order(request).await };
-    let Done { answer, lost_lines } = match app.apply(permit, id, work).await {
+    let FullAnswer { answer, lost_lines } = match app.apply(permit, id, work).await {
         Ok(done) => done,
         Err(problem) => return Err(skus.name_any_in(app, problem, &keys).await),
     };

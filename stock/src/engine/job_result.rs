@@ -4,16 +4,16 @@ use super::error::RepositoryError;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
-use crate::domain::unit_of_work::{Done, Rejected, Rejection};
+use crate::domain::unit_of_work::{FullAnswer, Rejected, Rejection};
 use crate::store::conflict::Cause;
 
 /// The records after a job, or why it was not done.
-pub(crate) type Verdict = Result<Done, Failure>;
+pub(crate) type JobResult = Result<FullAnswer, JobError>;
 
 /// Why a job was not done. Other crates cannot name this type, so it may grow. They see a
 /// [`RepositoryError`].
 #[derive(Debug, Clone)]
-pub enum Failure {
+pub enum JobError {
     /// The stock does not allow the request.
     Rejected {
         /// The cause.
@@ -38,7 +38,7 @@ pub enum Failure {
     Error(RepositoryError),
 }
 
-impl Failure {
+impl JobError {
     /// Converts a rejection into a failure. `records` are the job's records at the time of the
     /// rejection.
     pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
@@ -63,7 +63,7 @@ impl Failure {
     }
 }
 
-impl<E: Into<RepositoryError>> From<E> for Failure {
+impl<E: Into<RepositoryError>> From<E> for JobError {
     fn from(error: E) -> Self {
         match error.into() {
             RepositoryError::Rejected(rejection) => Self::rejected(rejection.into(), Vec::new()),

@@ -7,10 +7,10 @@ pub(crate) async fn import(
     write: impl AsyncFn(u32, i64),
 ) -> Result<(), Box<dyn Error>> {
     let redlock = redlock::Redlock::builder().nodes(urls).build()?;
-    // The lock is renewed, and a loss cancels the work at once.
+    // The lock renews itself, and losing it cancels the work immediately.
     let importing = redlock.lock("import").wait(None).run(async |lease| {
         for page in 0..3 {
-            // With the token, the database can refuse the write of a holder that was paused.
+            // With the token, the database can reject a write from a holder that was paused.
             write(page, lease.fence().into()).await;
         }
     });

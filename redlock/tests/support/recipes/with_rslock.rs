@@ -11,7 +11,7 @@ pub(crate) async fn import(
     let ttl = Duration::from_secs(60);
     let mut lock = manager.acquire_no_guard("import", ttl).await?;
     for page in 0..3 {
-        // Each page must take less than the ttl. A loss shows only here.
+        // Each page must take less than the ttl. This is the only place that notices a lost lock.
         lock = manager.extend(&lock, ttl).await?;
         write(page).await;
     }

@@ -33,7 +33,9 @@ pub(crate) fn spawn(
     clock: Clock,
     task: impl Future<Output = ()> + Send + 'static,
 ) -> Option<AbortHandle> {
-    let log_error = |error: &io::Error| tracing::error!(%error, "no thread can be started for lock connections");
+    let log_error = |error: &io::Error| {
+        tracing::error!(%error, "failed to start the background thread for lock connections");
+    };
     let runtime = match clock {
         Clock::System => runtime().inspect_err(log_error).ok()?,
         Clock::Tokio { .. } => Handle::try_current().ok()?,

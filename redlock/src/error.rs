@@ -137,7 +137,10 @@ pub enum LockError {
 pub enum ListError {
     /// Fewer than a quorum of nodes could scan their keys, so the list might have missed a held
     /// lock.
-    #[error("no quorum of lock nodes could scan: {}", join_failures(nodes))]
+    #[error(
+        "no quorum of lock nodes could scan their keys: {}",
+        join_failures(nodes)
+    )]
     #[non_exhaustive]
     Unavailable {
         /// Each node that failed, with its own cause.
@@ -347,13 +350,13 @@ fn held(
     if too_many_readers {
         return format!(
             "is held by {MOST_READERS} reading processes, which is the limit for one name; \
-             a further one waits until one of them is done"
+             another process has to wait until one of them is done"
         );
     }
     if never_expires {
-        return "has a key that never expires. If it is the lock of another library, wait for its \
-            release, because another key would not exclude it. If it is data, \
-            `Builder::key_prefix` keeps locks apart"
+        return "has a key that never expires. If the key is the lock of another library, wait for \
+            its release, because locking a different key would not exclude its holder. If the key \
+            is data, set `Builder::key_prefix` to keep locks apart from your data"
             .to_owned();
     }
     format!(

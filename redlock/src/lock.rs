@@ -279,7 +279,7 @@ impl LockRequest {
             Err(error) => {
                 let error = NodeError::unsent(
                     Cause::Refused,
-                    format!("the system cannot start a thread: {error}"),
+                    format!("failed to start the background thread: {error}"),
                 );
                 let nodes = self
                     .shared

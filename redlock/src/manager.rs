@@ -274,7 +274,8 @@ impl Redlock {
         if guards > 0 {
             tracing::warn!(
                 guards,
-                "`close` releases no guard: drop the guards first, or their keys stay for a ttl"
+                "`close` does not release guards; drop them first, or their keys will stay on the \
+                 nodes for up to one ttl"
             );
         }
         has_released

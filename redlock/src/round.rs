@@ -197,7 +197,10 @@ impl Verdict {
     /// does wait.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
-        let data = NodeError::new(Cause::WrongType, "the key never expires, so it is no lease");
+        let data = NodeError::new(
+            Cause::WrongType,
+            "the key never expires, so it is not a lease",
+        );
         let has_waited = self.tally.outcome() == Outcome::Pending || self.has_some_data();
         let error_of = |node: usize| match &self.responses[node] {
             Some(Ok(Reply::NotHeld)) => Some(lost.clone()),

@@ -117,7 +117,7 @@ impl Shared {
         if logged_until.is_none_or(|until| until < now) {
             let nodes = join_failures(failures);
             let hint = hint_for_tests(failures, GUARD_OFF);
-            tracing::info!("locks wait for the restart guard: {nodes}{hint}");
+            tracing::info!("lock requests are waiting for the restart guard: {nodes}{hint}");
         }
     }
 

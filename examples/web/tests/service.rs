@@ -112,7 +112,7 @@ async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks(
     let output = service.ended().await;
     assert!(output.status.success(), "{output:?}");
     let log = String::from_utf8(output.stdout).unwrap();
-    assert!(!log.contains("releases no guard"), "{log}");
+    assert!(!log.contains("does not release guards"), "{log}");
     assert_eq!(server.keys("*").await, server.keys("redlock:*").await);
 }
 

@@ -9,7 +9,7 @@ use crate::protocol::limits::{LONG_TTL_ADVICE, TtlProblem};
 #[non_exhaustive]
 pub enum ConfigError {
     /// No node was given.
-    #[error("no lock nodes: at least one is needed")]
+    #[error("no lock nodes were given; add at least one")]
     NoNodes,
     /// Two nodes are the same server, which would vote twice.
     #[error("lock nodes `{first}` and `{second}` are the same server")]
@@ -21,7 +21,8 @@ pub enum ConfigError {
     },
     /// The restart guard is on, but restarts of this node cannot be detected.
     #[error(
-        "restarts of lock node `{node}` go unnoticed: set `restart_guard(RestartGuard::Off)` if this is acceptable"
+        "restarts of lock node `{node}` go unnoticed, so the restart guard cannot protect it; if \
+         you accept that, set `restart_guard(RestartGuard::Off)`"
     )]
     HiddenRestarts {
         /// The node's name.
@@ -64,9 +65,7 @@ pub enum ConfigError {
         ttl: Duration,
     },
     /// `max_ttl` is so long that a lease could outlive its token counter.
-    #[error(
-        "max_ttl of {max_ttl:?} is too long: at most the remember_tokens of {allowed:?} is allowed"
-    )]
+    #[error("max_ttl of {max_ttl:?} is too long: it must not exceed remember_tokens ({allowed:?})")]
     MaxTtlTooLong {
         /// The configured `max_ttl`.
         max_ttl: Duration,

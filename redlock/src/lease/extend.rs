@@ -161,7 +161,7 @@ impl Lease {
             metrics::count("redlock_heals_total", None, 1);
             let claim = Arc::clone(claim);
             background::log(
-                move || tracing::info!(keys = ?claim.keys(), "giving a lease back to nodes that lost it"),
+                move || tracing::info!(keys = ?claim.keys(), "restoring a lease on nodes that lost it"),
             );
         }
     }

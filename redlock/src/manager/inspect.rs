@@ -244,7 +244,7 @@ impl fmt::Display for NodeInspection {
             // data.
             NodeState::Held {
                 remaining: None, ..
-            } => write!(f, "{node}: a key that never expires, so no lease"),
+            } => write!(f, "{node}: the key never expires, so it is not a lease"),
             NodeState::Held {
                 value,
                 remaining: Some(remaining),

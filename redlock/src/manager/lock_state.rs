@@ -126,7 +126,7 @@ impl<'a> Entry<'a> {
             // Report a key that never expires as a failure, without its value, because it may be an
             // application's data.
             NodeState::Held { .. } => {
-                let detail = "the key never expires, so it is no lease";
+                let detail = "the key never expires, so it is not a lease";
                 let error = NodeError::new(Cause::WrongType, detail);
                 Err(NodeFailure::new(&node.node, &error))
             }

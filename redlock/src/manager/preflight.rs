@@ -18,8 +18,8 @@ use crate::node::{
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
 
-const NO_NOTICES: &str = "it sends no notices of releases, so waiting clients poll; notices need \
-    RESP3, and the permissions &redlock:released:* +publish +subscribe";
+const NO_NOTICES: &str = "the node sends no notices when a lock is released, so waiting clients \
+    have to poll; notices need RESP3 and the permissions &redlock:released:* +publish +subscribe";
 
 /// The state of every node, with warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -189,12 +189,12 @@ impl Redlock {
             TrialResult::Failed(failure) if !findings.is_explained() => {
                 let detail = &failure.detail;
                 problems.push(format!(
-                    "does not vote, because it refuses to write: {detail}"
+                    "does not vote, because it rejects writes: {detail}"
                 ));
             }
             TrialResult::NameForbidden => problems.push(format!(
-                "the user may not use the key `{}:…`; set the key prefix that it may use, or allow \
-                 `~{}*`",
+                "the user may not use the key `{}:…`; set a key prefix that the user may use, or \
+                 allow `~{}*`",
                 trial::name(&self.shared),
                 self.shared.prefix,
             )),
@@ -272,15 +272,15 @@ fn even_number(nodes: usize) -> Option<String> {
 
 fn long_counters_note(reason: LongCounters) -> String {
     format!(
-        "it keeps long counters, because {reason}: each name takes memory for 24 hours. With many \
-         names, set a shorter remember_tokens"
+        "the node keeps long counters, because {reason}. Each name takes up memory for 24 hours, \
+         so if you lock many names, set a shorter remember_tokens"
     )
 }
 
 fn down_after_note(down_after: Duration) -> String {
     format!(
-        "down-after-milliseconds is {}, so a machine that is cut off with its clients can give two \
-         holders; set it to {} or more",
+        "down-after-milliseconds is {}, so a lock can get two holders if a machine is cut off \
+         together with its clients; set it to {} or more",
         down_after.as_millis(),
         LEAST_DOWN_AFTER.as_millis()
     )
@@ -300,8 +300,9 @@ impl fmt::Display for Preflight {
             writeln!(f, "{note}")?;
         }
         f.write_str(
-            "not visible from here: FLUSHALL, a fail-over behind one address, a proxy that keeps connections over a \
-             restart, a clock stepped between a restart and our first contact",
+            "this check cannot detect: FLUSHALL, a failover behind one address, a proxy that keeps \
+             connections open across a restart, or a clock change between a restart and the \
+             client's first contact",
         )
     }
 }

@@ -98,7 +98,7 @@ impl TryFrom<i64> for FencingToken {
 
 /// The error returned when a number is not a valid fencing token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{number} is no fencing token: expected 0 to {}", MAX_TOKEN)]
+#[error("{number} is not a valid fencing token: expected 0 to {}", MAX_TOKEN)]
 #[non_exhaustive]
 pub struct InvalidToken {
     /// The rejected number.

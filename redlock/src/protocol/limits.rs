@@ -20,8 +20,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// What to do about a ttl above `max_ttl`. Most programs ask for one because other libraries do not
 /// renew their locks.
 pub(crate) const LONG_TTL_ADVICE: &str = "a lock is renewed while its guard lives, so long work \
-    needs no longer ttl. If you do need one, raise `Builder::max_ttl` to the same value in every \
-    client, and a restarted node grants no locks for that long";
+    does not need a longer ttl. If you do need one, raise `Builder::max_ttl` to the same value in \
+    every client; a restarted node will then grant no locks for that long";
 
 /// How long a node keeps the `max_ttl` that a client has told it. Clients send theirs again every
 /// five seconds.
@@ -51,7 +51,7 @@ pub enum TtlProblem {
         max_ttl: Duration,
     },
     /// The nodes took so long to respond that nothing was left of the lease.
-    #[error("nothing was left of it when the round ended after {round:?}")]
+    #[error("the round took {round:?}, which used up the whole lease")]
     UsedUp {
         /// How long the round took.
         round: Duration,

@@ -101,7 +101,7 @@ impl Resource {
             reason,
         };
         if self.names.is_empty() {
-            return Err(reject("", "a resource has at least one name".into()));
+            return Err(reject("", "a resource needs at least one name".into()));
         }
         if self.names.len() > MAX_KEYS {
             let reason = format!("{} names, at most {MAX_KEYS} are allowed", self.names.len());

@@ -143,7 +143,10 @@ impl Nodes {
             let responder = Responder::to(Arc::<Round>::clone(round), number);
             match ask(number) {
                 Some(request) => node.send(request, responder),
-                None => responder.send(Err(NodeError::unsent(Cause::NotReady, "it was not asked"))),
+                None => responder.send(Err(NodeError::unsent(
+                    Cause::NotReady,
+                    "the node was not asked",
+                ))),
             }
         }
     }

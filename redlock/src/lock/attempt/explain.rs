@@ -99,7 +99,7 @@ impl Attempt<'_> {
         };
         let (other, _) = clusters().find(|(_, response)| may_have_granted(response))?;
         let other = other.to_owned();
-        let advice = "a cluster is one node, so name its servers in one URL";
+        let advice = "a cluster counts as one node, so list all its servers in one URL";
         let error = NodeError::new(Cause::SameServer { other }, advice);
         let failures = vec![NodeFailure::new(twin, &error)];
         Some(LockError::unavailable(

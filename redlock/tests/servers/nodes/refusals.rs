@@ -37,7 +37,7 @@ async fn a_lock_reports_transient_oom_and_noreplicas_errors_and_waits_for_recove
         let warnings = preflight
             .warnings
             .iter()
-            .filter(|text| text.contains("refuses to write") && text.contains(words));
+            .filter(|text| text.contains("rejects writes") && text.contains(words));
         assert_eq!(warnings.count(), 2, "{preflight}");
 
         let waiting = tokio::spawn(redlock.lock("job").into_future());

@@ -109,7 +109,7 @@ async fn an_i64_in_range_converts_to_a_fencing_token_usable_as_a_fence_floor() {
         let message = FencingToken::try_from(number).unwrap_err().to_string();
         assert_eq!(
             message,
-            format!("{number} is no fencing token: expected 0 to 9007199254740991")
+            format!("{number} is not a valid fencing token: expected 0 to 9007199254740991")
         );
     }
 }

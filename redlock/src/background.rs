@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 use crate::clock::Clock;
 
 /// Most log lines that wait for a log which blocks.
-const LOG_LINES: usize = 1024;
+const MAX_QUEUED_LOG_LINES: usize = 1024;
 
 type LogLine = Box<dyn FnOnce() + Send>;
 
@@ -74,7 +74,7 @@ pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
 }
 
 /// Whether the caller runs on the background thread, and so must not wait for it.
-pub(crate) fn is_current() -> bool {
+pub(crate) fn is_background_thread() -> bool {
     logger().is_some()
 }
 
@@ -94,7 +94,7 @@ pub(crate) fn runtime() -> io::Result<Handle> {
     }
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let handle = runtime.handle().clone();
-    let (logger, lines) = mpsc::sync_channel::<LogLine>(LOG_LINES);
+    let (logger, lines) = mpsc::sync_channel::<LogLine>(MAX_QUEUED_LOG_LINES);
     thread::Builder::new()
         .name("redlock-log".to_owned())
         .spawn(move || lines.into_iter().for_each(|line| line()))?;

@@ -85,7 +85,7 @@ impl Clock {
 fn tokio_time() -> Duration {
     tokio::time::Instant::now()
         .into_std()
-        .saturating_duration_since(anchor())
+        .saturating_duration_since(anchor_instant())
 }
 
 fn unix_time() -> Duration {
@@ -96,7 +96,7 @@ fn unix_time() -> Duration {
 
 /// Returns a point before any instant of a test. A paused clock starts at the real time at which it
 /// was made, so an anchor taken at its first use could be later than the clock of another runtime.
-fn anchor() -> Instant {
+fn anchor_instant() -> Instant {
     static ANCHOR: OnceLock<Instant> = OnceLock::new();
     let day = Duration::from_secs(24 * 60 * 60);
     *ANCHOR.get_or_init(|| Instant::now().checked_sub(day).unwrap_or_else(Instant::now))
@@ -113,7 +113,7 @@ fn boot_time() -> Duration {
 
 #[cfg(not(target_os = "linux"))]
 fn boot_time() -> Duration {
-    Instant::now().saturating_duration_since(anchor())
+    Instant::now().saturating_duration_since(anchor_instant())
 }
 
 #[cfg(test)]

@@ -9,10 +9,10 @@ pub use self::config::ConfigError;
 pub(crate) use self::node::FailureKind;
 pub use self::node::{Cause, NodeError, NodeFailure, join_failures, join_reasons};
 use crate::protocol::limits::TtlProblem;
-use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS, default_owner};
+use crate::protocol::resource::{InvalidName, MAX_NAME_BYTES, MOST_READERS, default_owner};
 
 /// The setting with which a program turns the restart guard off.
-pub(crate) const GUARD_OFF: &str = "RestartGuard::Off";
+pub(crate) const RESTART_GUARD_OFF_SETTING: &str = "RestartGuard::Off";
 
 /// Why a lock was not acquired.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -23,9 +23,9 @@ pub enum LockError {
         "{}`{resource}` {}",
         if *has_several_names { "one of " } else { "" },
         if *is_tie {
-            tied(*retry_after)
+            tie_message(*retry_after)
         } else {
-            held(&who(holder.as_deref(), *is_shared, *is_own), *retry_after, *never_expires, *too_many_readers)
+            held_message(&describe_holder(holder.as_deref(), *is_shared, *is_own), *retry_after, *never_expires, *too_many_readers)
         }
     )]
     #[non_exhaustive]
@@ -147,7 +147,10 @@ pub enum ListError {
         nodes: Vec<NodeFailure>,
     },
     /// The prefix is longer than any name can be. No request was sent.
-    #[error("prefix `{prefix}` is invalid: at most {} bytes are allowed", MAX_NAME)]
+    #[error(
+        "prefix `{prefix}` is invalid: at most {} bytes are allowed",
+        MAX_NAME_BYTES
+    )]
     #[non_exhaustive]
     InvalidPrefix {
         /// The rejected prefix, truncated if it is long.
@@ -225,7 +228,7 @@ impl LockError {
             resource: resource.to_owned(),
             nodes,
             is_lasting,
-            guard_off: GUARD_OFF,
+            guard_off: RESTART_GUARD_OFF_SETTING,
         }
     }
 
@@ -243,7 +246,7 @@ impl LockError {
     /// # Ok(()) }
     /// ```
     pub fn is_contended(&self) -> bool {
-        matches!(self.reason(), Self::Contended { .. })
+        matches!(self.root_cause(), Self::Contended { .. })
     }
 
     /// Returns how long to wait before trying again, or `None` if that is unknown or the request
@@ -253,7 +256,7 @@ impl LockError {
     /// released, or the time until restarted nodes vote again. After repeated ties between clients,
     /// it is a short random pause.
     pub fn retry_after(&self) -> Option<Duration> {
-        match self.reason() {
+        match self.root_cause() {
             Self::Contended { retry_after, .. } => Some(*retry_after),
             Self::Unavailable { nodes, .. } => {
                 let remaining = |node: &NodeFailure| match node.cause {
@@ -266,9 +269,9 @@ impl LockError {
         }
     }
 
-    fn reason(&self) -> &Self {
+    fn root_cause(&self) -> &Self {
         match self {
-            Self::TimedOut { last, .. } => last.reason(),
+            Self::TimedOut { last, .. } => last.root_cause(),
             other => other,
         }
     }
@@ -328,7 +331,7 @@ impl From<InvalidName> for LockError {
     }
 }
 
-fn who(holder: Option<&str>, is_shared: bool, is_own: bool) -> String {
+fn describe_holder(holder: Option<&str>, is_shared: bool, is_own: bool) -> String {
     match holder {
         _ if is_shared => "readers".to_owned(),
         Some(owner) if is_own => format!("this process ({owner})"),
@@ -341,7 +344,7 @@ fn who(holder: Option<&str>, is_shared: bool, is_own: bool) -> String {
     }
 }
 
-fn held(
+fn held_message(
     holder: &str,
     retry_after: Duration,
     never_expires: bool,
@@ -361,14 +364,14 @@ fn held(
     }
     format!(
         "is held by {holder}; its lease runs another {} unless renewed",
-        shown(retry_after)
+        format_duration(retry_after)
     )
 }
 
-fn tied(retry_after: Duration) -> String {
+fn tie_message(retry_after: Duration) -> String {
     format!(
         "was requested by several clients at once, and none reached a quorum; try again in {}",
-        shown(retry_after)
+        format_duration(retry_after)
     )
 }
 
@@ -383,7 +386,7 @@ pub fn hint_for_tests(nodes: &[NodeFailure], guard_off: &str) -> String {
 }
 
 /// Writes a time for people: whole seconds, rounded up, or milliseconds below one second.
-pub(crate) fn shown(time: Duration) -> String {
+pub(crate) fn format_duration(time: Duration) -> String {
     if time < Duration::from_secs(1) {
         return format!("{} ms", time.as_millis());
     }

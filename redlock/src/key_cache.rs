@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 use parking_lot::Mutex;
 
 /// The number of slots. Two keys with the same slot evict each other.
-const SLOTS: usize = 4096;
+const SLOT_COUNT: usize = 4096;
 
 /// Keeps the newest value for some thousand keys, in a table of fixed size. Any value may be
 /// evicted, so it is only used for optimisations.
@@ -30,7 +30,7 @@ impl<V: Copy> KeyCache<V> {
     pub(crate) fn get(&self, key: &(impl Hash + ?Sized)) -> Option<V> {
         let slots = self.slots.get()?;
         let hash = hash(key);
-        let (found, value) = slots.lock()[slot(hash)]?;
+        let (found, value) = slots.lock()[slot_index(hash)]?;
         (found == hash).then_some(value)
     }
 
@@ -45,8 +45,10 @@ impl<V: Copy> KeyCache<V> {
             return;
         }
         let hash = hash(key);
-        let slots = self.slots.get_or_init(|| Mutex::new(vec![None; SLOTS]));
-        let slot = &mut slots.lock()[slot(hash)];
+        let slots = self
+            .slots
+            .get_or_init(|| Mutex::new(vec![None; SLOT_COUNT]));
+        let slot = &mut slots.lock()[slot_index(hash)];
         let old = slot.filter(|(found, _)| *found == hash);
         if let Some(value) = update(old.map(|(_, value)| value)) {
             *slot = Some((hash, value));
@@ -59,8 +61,8 @@ fn hash(key: &(impl Hash + ?Sized)) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(key)
 }
 
-fn slot(hash: u64) -> usize {
-    usize::try_from(hash % SLOTS as u64).unwrap_or_default()
+fn slot_index(hash: u64) -> usize {
+    usize::try_from(hash % SLOT_COUNT as u64).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -75,7 +77,7 @@ mod tests {
         }
         assert_eq!(cache.get("99999"), Some(99_999));
         assert_eq!(cache.get("0"), None, "a later key has its slot");
-        assert_eq!(cache.slots.get().unwrap().lock().len(), SLOTS);
+        assert_eq!(cache.slots.get().unwrap().lock().len(), SLOT_COUNT);
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 mod expiring;
 mod extend;
-mod gaps;
 mod grant;
+mod missing_nodes;
 mod moves;
 mod open_rounds;
 mod readers;
@@ -18,8 +18,8 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-pub(crate) use self::gaps::Gaps;
-pub(crate) use self::grant::{Grant, Holders};
+pub(crate) use self::grant::{ClaimHolders, Grant};
+pub(crate) use self::missing_nodes::MissingNodes;
 use self::renewals::Renewals;
 use crate::background;
 use crate::clock::Moment;
@@ -28,7 +28,7 @@ use crate::metrics;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
-use crate::protocol::renewal::Pace;
+use crate::protocol::renewal::RenewalPace;
 use crate::protocol::resource::{Claim, Resource};
 use crate::round::nodes::Nodes;
 
@@ -57,7 +57,7 @@ struct Inner {
     /// connection the release is last. Separate from the lock of `state`, because sending may run
     /// callbacks.
     sending: Mutex<()>,
-    over: Notify,
+    ended: Notify,
 }
 
 struct State {
@@ -66,7 +66,7 @@ struct State {
     hold_until: Option<Moment>,
     /// The lease time that renewals ask for.
     ttl: Duration,
-    pace: Pace,
+    pace: RenewalPace,
     /// When to renew next. `None` without renewal.
     renew_at: Option<Moment>,
     /// Whether the lease waits for the task that it was handed to. That task may never be polled
@@ -80,7 +80,7 @@ struct State {
 
 impl State {
     /// When the lease ends, unless it is extended.
-    fn end(&self) -> Moment {
+    fn ends_at(&self) -> Moment {
         self.hold_until
             .map_or(self.deadline, |until| until.min(self.deadline))
     }
@@ -98,11 +98,11 @@ impl Lease {
             deadline: grant.deadline,
             hold_until: options.max_hold.map(|hold| grant.start.after(hold)),
             ttl: options.ttl,
-            pace: Pace::Usual,
+            pace: RenewalPace::Usual,
             renew_at: options.renew.then(|| {
                 grant
                     .start
-                    .after(Pace::Usual.interval(options.ttl, &nodes.rng))
+                    .after(RenewalPace::Usual.interval(options.ttl, &nodes.rng))
             }),
             is_untaken: false,
             loss: None,
@@ -118,7 +118,7 @@ impl Lease {
             resource: OnceLock::new(),
             state: Mutex::new(state),
             sending: Mutex::default(),
-            over: Notify::new(),
+            ended: Notify::new(),
         };
         let lease = Self {
             inner: Arc::new(inner),
@@ -254,14 +254,14 @@ impl Lease {
         let lease = self.clone();
         background::with_timers(async move {
             loop {
-                let mut over = std::pin::pin!(lease.inner.over.notified());
+                let mut ended = std::pin::pin!(lease.inner.ended.notified());
                 // Register for the notification before checking the state, so that a loss in
                 // between is not missed.
-                over.as_mut().enable();
-                if let Some(reason) = lease.loss() {
+                ended.as_mut().enable();
+                if let Some(reason) = lease.loss_reason() {
                     return reason;
                 }
-                let _ = tokio::time::timeout(lease.validity(), over).await;
+                let _ = tokio::time::timeout(lease.validity(), ended).await;
             }
         })
     }
@@ -296,10 +296,10 @@ impl Lease {
         let nodes = &self.inner.nodes;
         nodes
             .limits
-            .check(ttl)
+            .check_ttl(ttl)
             .map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
-        let limit = nodes.limits.round(ttl);
-        let extending = self.extend_by(ttl, limit, self.validity());
+        let limit = nodes.limits.round_timeout(ttl);
+        let extending = self.run_extension(ttl, limit, self.validity());
         let extension = background::with_timers(extending).await?;
         self.inner.state.lock().ttl = ttl;
         self.inner.renewals.schedule(self);
@@ -313,16 +313,16 @@ impl Lease {
     pub fn renew_fast(&self) {
         let Inner { grant, nodes, .. } = &*self.inner;
         let mut state = self.inner.state.lock();
-        state.pace = Pace::Fast;
+        state.pace = RenewalPace::Fast;
         let due = grant
             .start
             .after(state.pace.interval(state.ttl, &nodes.rng));
         drop(state);
-        self.renew_by(due);
+        self.renew_no_later_than(due);
     }
 
     /// Brings the next renewal forward to `due`, if the lease is renewed at all.
-    fn renew_by(&self, due: Moment) {
+    fn renew_no_later_than(&self, due: Moment) {
         let mut state = self.inner.state.lock();
         state.renew_at = state.renew_at.map(|at| at.min(due));
         drop(state);
@@ -330,7 +330,7 @@ impl Lease {
     }
 
     /// Whether both leases were won in the same round.
-    pub(crate) fn has_claim_of(&self, other: &Self) -> bool {
+    pub(crate) fn shares_claim_with(&self, other: &Self) -> bool {
         Arc::ptr_eq(self.claim(), other.claim())
     }
 
@@ -342,24 +342,24 @@ impl Lease {
     /// under other locks.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
         let state = self.inner.state.lock();
-        let left = state.end().since(now);
+        let left = state.ends_at().since(now);
         (state.loss.is_none() && !left.is_zero()).then_some(left)
     }
 
     /// Why the lease is over, if it is. The first call after the deadline ends it.
-    pub(crate) fn loss(&self) -> Option<LossReason> {
-        self.loss_at(self.inner.nodes.clock.now())
+    pub(crate) fn loss_reason(&self) -> Option<LossReason> {
+        self.loss_reason_at(self.inner.nodes.clock.now())
     }
 
-    fn loss_at(&self, now: Moment) -> Option<LossReason> {
+    fn loss_reason_at(&self, now: Moment) -> Option<LossReason> {
         let state = self.inner.state.lock();
-        if state.loss.is_none() && now >= state.end() {
-            let is_held_out = state
+        if state.loss.is_none() && now >= state.ends_at() {
+            let has_reached_max_hold = state
                 .hold_until
                 .is_some_and(|until| until <= state.deadline);
             return Some(self.end(
                 state,
-                if is_held_out {
+                if has_reached_max_hold {
                     LossReason::MaxHold
                 } else {
                     LossReason::Deadline
@@ -373,10 +373,10 @@ impl Lease {
     /// extension or heal is sent.
     pub(crate) fn release(&self, now: Moment) -> Result<(), LossReason> {
         // Mark the lease as lost if its deadline has passed, so that the release reports the loss.
-        self.loss_at(now);
+        self.loss_reason_at(now);
         let _sending = self.inner.sending.lock();
         let reason = self.end(self.inner.state.lock(), LossReason::Released);
-        self.inner.renewals.forget(self);
+        self.inner.renewals.unschedule(self);
         if reason == LossReason::Released {
             Ok(())
         } else {
@@ -385,7 +385,7 @@ impl Lease {
     }
 
     /// How much longer the keys must stay on the nodes after a release.
-    pub(crate) fn left_to_keep(&self) -> Duration {
+    pub(crate) fn remaining_min_hold(&self) -> Duration {
         let Inner {
             grant,
             at_least,
@@ -399,7 +399,7 @@ impl Lease {
     }
 
     /// Notes that the guard is gone. False if other readers of this process still need the claim.
-    pub(crate) fn was_last(&self) -> bool {
+    pub(crate) fn leave_claim(&self) -> bool {
         self.inner.grant.holders.leave(self)
     }
 
@@ -418,7 +418,7 @@ impl Lease {
             ..
         } = &*self.inner;
         let now = nodes.clock.now();
-        let range = grant.holders.range().unwrap_or(grant.range);
+        let range = grant.holders.token_range().unwrap_or(grant.range);
         let state = self.inner.state.lock();
         let was_extended = state.deadline != grant.deadline;
         let predecessor = Predecessor {
@@ -438,12 +438,12 @@ impl Lease {
             token: predecessor.token_for(&options, now)?,
             ..grant.clone()
         };
-        self.under_same_claim(next, options)
+        self.new_under_same_claim(next, options)
     }
 
     /// Returns a further lease under this claim, which no task has taken yet. `None` if the last
     /// reader has left.
-    fn under_same_claim(&self, grant: Grant, options: LockOptions) -> Option<Self> {
+    fn new_under_same_claim(&self, grant: Grant, options: LockOptions) -> Option<Self> {
         if !grant.holders.join() {
             return None;
         }
@@ -453,7 +453,7 @@ impl Lease {
     }
 
     /// Notes that a task has taken this lease after a hand-over. Only then is it renewed.
-    pub(crate) fn taken(&self) {
+    pub(crate) fn mark_taken(&self) {
         self.inner.state.lock().is_untaken = false;
     }
 
@@ -464,7 +464,7 @@ impl Lease {
         }
         state.loss = Some(reason);
         let now = self.inner.nodes.clock.now();
-        let end = state.end();
+        let end = state.ends_at();
         drop(state);
         metrics::time(
             "redlock_held_seconds",
@@ -478,13 +478,13 @@ impl Lease {
             LossReason::MaxHold => Some("max_hold"),
         };
         if let Some(loss) = loss {
-            metrics::count("redlock_lost_total", Some(("reason", loss)), 1);
+            metrics::increment_counter("redlock_lost_total", Some(("reason", loss)), 1);
             let claim = Arc::clone(&self.inner.grant.claim);
             background::log(move || tracing::warn!(keys = ?claim.keys(), %reason, "lease lost"));
         } else {
             metrics::time("redlock_validity_left_seconds", None, end.since(now));
         }
-        self.inner.over.notify_waiters();
+        self.inner.ended.notify_waiters();
         reason
     }
 }

@@ -7,7 +7,7 @@ mod errors;
 pub(crate) mod guard;
 mod mark;
 mod outcome;
-mod terms;
+mod settings;
 mod trying;
 mod waiting;
 
@@ -24,9 +24,9 @@ use tracing::Instrument as _;
 use tracing::field::debug;
 
 pub use self::guard::Guard;
-use self::outcome::Report;
-pub(crate) use self::terms::Patience;
-use self::terms::Terms;
+use self::outcome::RequestRecorder;
+use self::settings::RequestSettings;
+pub(crate) use self::settings::RetryPolicy;
 use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
 use crate::lease::Lease;
@@ -64,15 +64,15 @@ use crate::shared::Shared;
 pub struct LockRequest {
     shared: Arc<Shared>,
     /// The first poll moves the names into `acquiring`.
-    wanted: Option<Wanted>,
-    terms: Terms,
+    wanted: Option<RequestedNames>,
+    settings: RequestSettings,
     /// The acquisition, from the first poll on.
     acquiring: Option<BoxFuture<'static, Result<Guard, LockError>>>,
 }
 
 /// The names of a request.
 #[derive(Clone, Debug)]
-pub(crate) enum Wanted {
+pub(crate) enum RequestedNames {
     /// All of them, or none.
     All(Resource),
     /// Any one of them.
@@ -80,23 +80,27 @@ pub(crate) enum Wanted {
 }
 
 impl LockRequest {
-    pub(crate) fn new(shared: &Arc<Shared>, wanted: Wanted, patience: Patience) -> Self {
+    pub(crate) fn new(
+        shared: &Arc<Shared>,
+        wanted: RequestedNames,
+        retry_policy: RetryPolicy,
+    ) -> Self {
         Self {
             shared: Arc::clone(shared),
             wanted: Some(wanted),
-            terms: Terms::new(&shared.nodes.limits, patience),
+            settings: RequestSettings::new(&shared.nodes.limits, retry_policy),
             acquiring: None,
         }
     }
 
-    pub(crate) fn shared(mut self) -> Self {
-        self.terms.options.access = Access::Shared;
+    pub(crate) fn into_shared(mut self) -> Self {
+        self.settings.options.access = Access::Shared;
         self
     }
 
     /// Sets the lease time. Defaults to the builder's [`ttl`](crate::Builder::ttl).
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.terms.options.ttl = ttl;
+        self.settings.options.ttl = ttl;
         self
     }
 
@@ -106,13 +110,13 @@ impl LockRequest {
     /// If time runs out during a round, the round is allowed to finish, which takes at most the
     /// node timeout. Setting this option makes even a [`try_lock`](crate::Redlock::try_lock) wait.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
-        self.terms.patience = Patience::Wait(wait.into());
+        self.settings.retry_policy = RetryPolicy::Wait(wait.into());
         self
     }
 
     /// Sets whether the lease is renewed for as long as you keep the guard. The default is `true`.
     pub fn renew(mut self, renew: bool) -> Self {
-        self.terms.options.renew = renew;
+        self.settings.options.renew = renew;
         self
     }
 
@@ -123,7 +127,7 @@ impl LockRequest {
     /// [`MaxHold`](crate::LossReason::MaxHold). Its keys remain until the guard is dropped or they
     /// expire, so if the holder is stuck, other clients may have to wait up to one more ttl.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
-        self.terms.options.max_hold = Some(max_hold);
+        self.settings.options.max_hold = Some(max_hold);
         self
     }
 
@@ -159,7 +163,7 @@ impl LockRequest {
     /// # Ok(()) }
     /// ```
     pub fn hold_at_least(mut self, time: Duration) -> Self {
-        self.terms.options.at_least = time;
+        self.settings.options.at_least = time;
         self
     }
 
@@ -181,7 +185,7 @@ impl LockRequest {
     /// # Ok(()) }
     /// ```
     pub fn fence_floor(mut self, stored: impl Into<u64>) -> Self {
-        self.terms.options.floor = stored.into();
+        self.settings.options.floor = stored.into();
         self
     }
 
@@ -200,7 +204,7 @@ impl LockRequest {
     /// # Ok(()) }
     /// ```
     pub fn owner(mut self, owner: impl Into<String>) -> Self {
-        self.terms.owner = Some(owner.into());
+        self.settings.owner = Some(owner.into());
         self
     }
 
@@ -287,7 +291,7 @@ impl LockRequest {
                     .names()
                     .map(|node| NodeFailure::new(node, &error))
                     .collect();
-                let label = self.wanted.as_ref().map(Wanted::label);
+                let label = self.wanted.as_ref().map(RequestedNames::label);
                 Err(LockError::unavailable(
                     &label.unwrap_or_default(),
                     nodes,
@@ -305,12 +309,12 @@ impl Future for LockRequest {
         let Self {
             shared,
             wanted,
-            terms,
+            settings,
             acquiring,
         } = self.get_mut();
         let start = || {
             let wanted = wanted.take().expect("only the first poll takes the names");
-            acquire(Arc::clone(shared), wanted, terms.clone()).boxed()
+            acquire(Arc::clone(shared), wanted, settings.clone()).boxed()
         };
         background::in_runtime(|| acquiring.get_or_insert_with(start).poll_unpin(cx))
     }
@@ -324,7 +328,7 @@ impl fmt::Debug for LockRequest {
     }
 }
 
-impl Wanted {
+impl RequestedNames {
     /// Returns the names as errors and logs show them.
     fn label(&self) -> Cow<'_, str> {
         match self {
@@ -334,29 +338,36 @@ impl Wanted {
     }
 }
 
-async fn acquire(shared: Arc<Shared>, wanted: Wanted, terms: Terms) -> Result<Guard, LockError> {
+async fn acquire(
+    shared: Arc<Shared>,
+    wanted: RequestedNames,
+    settings: RequestSettings,
+) -> Result<Guard, LockError> {
     let label = wanted.label();
-    let terms = terms.checked(&shared.nodes.limits);
-    let ttl = terms.as_ref().ok().map(|terms| debug(terms.options.ttl));
+    let settings = settings.validated(&shared.nodes.limits);
+    let ttl = settings
+        .as_ref()
+        .ok()
+        .map(|settings| debug(settings.options.ttl));
     let span = tracing::debug_span!("lock", resource = &*label, ttl);
-    let report = Report::new(span.clone());
+    let recorder = RequestRecorder::new(span.clone());
     let start = shared.nodes.clock.now();
     let acquiring = async {
-        let terms = terms.as_ref().map_err(LockError::clone)?;
+        let settings = settings.as_ref().map_err(LockError::clone)?;
         match &wanted {
-            Wanted::All(resource) => {
-                acquire::acquire(&shared, resource, &label, terms, start).await
+            RequestedNames::All(resource) => {
+                acquire::acquire(&shared, resource, &label, settings, start).await
             }
             // Box this rare case, so that it does not enlarge the future of every request.
-            Wanted::Any(names) => {
-                Box::pin(any::acquire(&shared, names, &label, terms, start)).await
+            RequestedNames::Any(names) => {
+                Box::pin(any::acquire(&shared, names, &label, settings, start)).await
             }
         }
     };
     let result = acquiring.instrument(span).await;
-    report.finish(&result);
+    recorder.finish(&result);
     if result.is_ok() {
-        metrics::time_since("redlock_wait_seconds", shared.nodes.clock, start);
+        metrics::record_time_since("redlock_wait_seconds", shared.nodes.clock, start);
     }
     result
 }

@@ -18,14 +18,14 @@ use std::time::Duration;
 
 use crate::background;
 use crate::error::{Cause, LockError, NodeFailure};
-use crate::lock::{Guard, LockRequest, Patience, Wanted};
+use crate::lock::{Guard, LockRequest, RequestedNames, RetryPolicy};
 use crate::node::Request;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Resource;
 use crate::shared::Shared;
 
 /// How often [`Redlock::close`] and [`Redlock::ready`] look at the nodes' state.
-const LOOK: Duration = Duration::from_millis(1);
+const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A lock manager over N independent nodes. It is cheap to clone, and clones share their
 /// connections and queues.
@@ -81,8 +81,8 @@ impl Redlock {
     /// ```
     pub fn lock(&self, resource: impl Into<Resource>) -> LockRequest {
         self.request(
-            Wanted::All(resource.into()),
-            Patience::Wait(self.shared.wait),
+            RequestedNames::All(resource.into()),
+            RetryPolicy::Wait(self.shared.wait),
         )
     }
 
@@ -106,7 +106,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.request(Wanted::All(resource.into()), Patience::Try)
+        self.request(RequestedNames::All(resource.into()), RetryPolicy::TiesOnly)
     }
 
     /// Requests a shared lock, which many readers can hold at once. A writer calls
@@ -133,7 +133,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.lock(resource).shared()
+        self.lock(resource).into_shared()
     }
 
     /// Requests a [shared lock](Self::lock_shared) without waiting, like
@@ -148,7 +148,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.try_lock(resource).shared()
+        self.try_lock(resource).into_shared()
     }
 
     /// Acquires a lock like [`lock`](Self::lock), but in synchronous code. It blocks the thread for
@@ -192,7 +192,7 @@ impl Redlock {
     pub async fn ready(&self, timeout: Duration) -> bool {
         let nodes = &self.shared.nodes;
         // Send `INFO` to every node, because a connection opens only with its first request.
-        nodes.ask(|_| {
+        nodes.start_round(|_| {
             Some(Request::Info {
                 max_ttl: Some(nodes.limits.max_ttl),
             })
@@ -200,7 +200,7 @@ impl Redlock {
         let is_ready = || {
             let has_quorum = nodes.has_quorum();
             if !has_quorum && !self.votes().has_quorum() {
-                self.shared.log_quarantine(&self.node_failures());
+                self.shared.log_restart_guard_wait(&self.node_failures());
             }
             has_quorum
         };
@@ -214,7 +214,7 @@ impl Redlock {
     /// Until a connection attempt has finished, a node reports no reason even if its server is
     /// down.
     pub fn node_status(&self) -> Vec<(String, Option<Cause>)> {
-        self.shared.nodes.ineligible().collect()
+        self.shared.nodes.ineligibility_causes().collect()
     }
 
     /// Returns the nodes that are not currently voting on new locks, each with the cause and advice
@@ -223,7 +223,11 @@ impl Redlock {
     /// As with [`node_status`](Self::node_status), call [`ready`](Self::ready) first, because the
     /// list is empty until the first request.
     pub fn node_failures(&self) -> Vec<NodeFailure> {
-        self.shared.nodes.rejections().flatten().collect()
+        self.shared
+            .nodes
+            .ineligibility_failures()
+            .flatten()
+            .collect()
     }
 
     /// Returns up to `most` of the leases that this manager currently holds, in no particular
@@ -244,7 +248,7 @@ impl Redlock {
         let held = self
             .shared
             .renewals
-            .leases(most)
+            .valid_leases(most)
             .into_iter()
             .filter_map(|lease| {
                 let remaining = lease.remaining(now)?;
@@ -269,7 +273,7 @@ impl Redlock {
     ///
     /// This method is cancel safe, because it only waits.
     pub async fn close(&self, timeout: Duration) -> bool {
-        let has_released = wait_until(timeout, || self.shared.nodes.has_released()).await;
+        let has_released = wait_until(timeout, || self.shared.nodes.are_releases_delivered()).await;
         let guards = self.leases(usize::MAX).len();
         if guards > 0 {
             tracing::warn!(
@@ -281,8 +285,8 @@ impl Redlock {
         has_released
     }
 
-    fn request(&self, wanted: Wanted, patience: Patience) -> LockRequest {
-        let request = LockRequest::new(&self.shared, wanted, patience);
+    fn request(&self, wanted: RequestedNames, retry_policy: RetryPolicy) -> LockRequest {
+        let request = LockRequest::new(&self.shared, wanted, retry_policy);
         match self.max_hold {
             Some(max_hold) => request.max_hold(max_hold),
             None => request,
@@ -295,7 +299,7 @@ impl Redlock {
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
     let met = async {
         while !condition() {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(STATUS_POLL_INTERVAL).await;
         }
     };
     background::with_timers(async { tokio::time::timeout(timeout, met).await.is_ok() }).await

@@ -19,7 +19,7 @@ pub(crate) fn describe() {
 }
 
 /// Adds `number` to a counter, which may have a label.
-pub(crate) fn count(
+pub(crate) fn increment_counter(
     name: &'static str,
     label: Option<(&'static str, &'static str)>,
     number: usize,
@@ -32,7 +32,7 @@ pub(crate) fn count(
 }
 
 /// Records the time since `start` in a histogram. Reads the clock only if there are metrics.
-pub(crate) fn time_since(name: &'static str, clock: Clock, start: Moment) {
+pub(crate) fn record_time_since(name: &'static str, clock: Clock, start: Moment) {
     #[cfg(feature = "metrics")]
     time(name, None, clock.now().since(start));
 }

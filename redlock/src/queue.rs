@@ -7,8 +7,8 @@
 
 mod backoff;
 mod fairness;
+mod fast_path;
 mod first_readers;
-mod head_start;
 mod pauses;
 mod retry;
 mod ticket;
@@ -22,11 +22,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-pub(crate) use self::backoff::Rejection;
+pub(crate) use self::backoff::RetryHints;
 use self::fairness::Fairness;
 pub(crate) use self::first_readers::FirstReaders;
-use self::pauses::Pauses;
-use self::retry::{Prospect, Retry};
+use self::pauses::FairnessPauses;
+use self::retry::{ExpectedLockState, RetrySchedule};
 use self::ticket::Waiter;
 pub(crate) use self::tickets::{Tickets, Turn};
 use crate::clock::Moment;
@@ -37,7 +37,7 @@ use crate::round::nodes::Nodes;
 
 /// The longest wait of an attempt for its permit. A future that has one may never be polled again,
 /// so an attempt then runs without.
-pub(crate) const PERMIT_WAIT: Duration = Duration::from_secs(1);
+pub(crate) const ATTEMPT_PERMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The lock keys of a resource.
 pub(crate) type Keys = Arc<[String]>;
@@ -46,8 +46,8 @@ pub(crate) type Keys = Arc<[String]>;
 pub(crate) struct WaitQueue {
     nodes: Arc<Nodes>,
     fairness: Fairness,
-    pauses: Pauses,
-    queues: Mutex<HashMap<Keys, Queue>>,
+    pauses: FairnessPauses,
+    queues: Mutex<HashMap<Keys, ResourceQueue>>,
     /// Whether `lock_any` was ever used. Its tasks wait for each release in flight, so every
     /// release is awaited from then on.
     has_lock_any: AtomicBool,
@@ -55,7 +55,7 @@ pub(crate) struct WaitQueue {
 
 /// A release that is sent to the nodes.
 #[derive(Clone, Copy)]
-pub(crate) enum Release {
+pub(crate) enum ReleaseTracking {
     /// The queue stays until the response, because tasks may wait for it.
     Awaited,
     /// No task would wait for the response, so the queue is gone. The usual case.
@@ -64,18 +64,18 @@ pub(crate) enum Release {
 
 /// The queue of one resource. Small, because every held lease has one.
 #[derive(Default)]
-struct Queue {
+struct ResourceQueue {
     /// The lease of this process, until its guard has ended.
     holder: Option<Lease>,
-    /// When the [head start](head_start) of a task ends at the latest, while it has one.
-    head_start: Option<Moment>,
+    /// When the [fast-path attempt](fast_path) of a task ends at the latest, while it has one.
+    fast_path_until: Option<Moment>,
     /// `None` if no task waits and no release is on its way.
-    waiting: Option<Box<Waiting>>,
+    waiting: Option<Box<WaitState>>,
 }
 
 /// The waiting tasks, and their shared state.
 #[derive(Default)]
-struct Waiting {
+struct WaitState {
     waiters: VecDeque<Arc<Waiter>>,
     /// The claim that this process released last. The notices of that release are ignored.
     released: Option<Arc<Claim>>,
@@ -92,7 +92,7 @@ struct Waiting {
     /// Why the last attempt failed.
     last_error: Option<LockError>,
     /// When the first task asks the nodes.
-    retry: Retry,
+    retry: RetrySchedule,
 }
 
 impl WaitQueue {
@@ -100,15 +100,15 @@ impl WaitQueue {
         Arc::new(Self {
             nodes: Arc::clone(nodes),
             fairness: Fairness::default(),
-            pauses: Pauses::default(),
+            pauses: FairnessPauses::default(),
             queues: Mutex::default(),
             has_lock_any: AtomicBool::new(false),
         })
     }
 
     /// Notes a `lease` that was won without waiting in the queue.
-    pub(crate) fn hold(&self, lease: &Lease) {
-        self.with(lease.claim().keys(), |queue| {
+    pub(crate) fn record_holder(&self, lease: &Lease) {
+        self.with_queue(lease.claim().keys(), |queue| {
             queue.holder = Some(lease.clone());
         });
     }
@@ -120,14 +120,21 @@ impl WaitQueue {
 
     /// Hands the released `lease` over to the first waiting task, with the next token, if it
     /// `was_valid`. If that is not possible, the caller must release the lease on the nodes, and
-    /// report that to [`released`](Self::released).
-    pub(crate) fn hand_over(&self, lease: &Lease, was_valid: bool, now: Moment) -> Option<Release> {
+    /// report that to [`on_release_decided`](Self::on_release_decided).
+    pub(crate) fn hand_over(
+        &self,
+        lease: &Lease,
+        was_valid: bool,
+        now: Moment,
+    ) -> Option<ReleaseTracking> {
         let keys = lease.claim().keys();
         let held_for = now.since(lease.claimed_at());
         let mut is_awaited = true;
-        let waiter = self.with(keys, |queue| {
-            queue.holder.take_if(|holder| holder.has_claim_of(lease))?;
-            if was_valid && let Some(next) = queue.grant_next(lease, now) {
+        let waiter = self.with_queue(keys, |queue| {
+            queue
+                .holder
+                .take_if(|holder| holder.shares_claim_with(lease))?;
+            if was_valid && let Some(next) = queue.hand_to_first_waiter(lease, now) {
                 return Some(next);
             }
             // No local task takes the lease over, so it will be released on the nodes. Their
@@ -142,7 +149,7 @@ impl WaitQueue {
                 waiting.released = Some(Arc::clone(lease.claim()));
                 waiting.releasing_since = Some(now);
                 waiting.held_for = held_for;
-                waiting.retry = Retry::default();
+                waiting.retry = RetrySchedule::default();
             }
             None
         });
@@ -153,35 +160,42 @@ impl WaitQueue {
         // If the nodes publish no release notices, other processes can only poll for the lock.
         // Record a writer's release, so that this process pauses and gives them a turn. Readers
         // need no pause, because a waiting writer keeps new readers out.
-        if !lease.claim().is_shared() && !self.nodes.publish() {
-            self.pauses.released(keys, lease.claimed_at(), now);
+        if !lease.claim().is_shared() && !self.nodes.quorum_publishes_releases() {
+            self.pauses.record_release(keys, lease.claimed_at(), now);
         }
         Some(if is_awaited {
-            Release::Awaited
+            ReleaseTracking::Awaited
         } else {
-            Release::Unawaited { held_for }
+            ReleaseTracking::Unawaited { held_for }
         })
     }
 
     /// Notes that a quorum has responded to the `release` of `keys`, or no longer can. `listeners`
     /// other processes wait.
-    pub(crate) fn released(&self, keys: &Keys, release: Release, listeners: usize) {
+    pub(crate) fn on_release_decided(
+        &self,
+        keys: &Keys,
+        release: ReleaseTracking,
+        listeners: usize,
+    ) {
         let now = self.nodes.clock.now();
-        if let Release::Unawaited { held_for } = release {
-            return self.fairness.released(keys, listeners, held_for, now);
+        if let ReleaseTracking::Unawaited { held_for } = release {
+            return self
+                .fairness
+                .record_own_release(keys, listeners, held_for, now);
         }
-        let first = self.with(keys, |queue| {
+        let first = self.with_queue(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             if waiting.releasing_since.take().is_none() {
                 // No release was recorded as in flight. Readers of this process can hold the lock
                 // under several claims, and `hand_over` records only the release of the newest. So
                 // an older claim was released, which may have freed the lock. Let the first waiter
                 // ask at once.
-                waiting.retry.prospect = Prospect::Free;
+                waiting.retry.expected = ExpectedLockState::Free;
             }
             self.fairness
-                .released(keys, listeners, waiting.held_for, now);
-            waiting.first(now).cloned()
+                .record_own_release(keys, listeners, waiting.held_for, now);
+            waiting.first_waiter(now).cloned()
         });
         wake(first);
     }
@@ -189,9 +203,9 @@ impl WaitQueue {
     /// Handles a notice of node number `node`: the `value` of a lock on `keys` that was released.
     /// `None`: a release may have been missed. The lock is free once a quorum of nodes has sent the
     /// same notice.
-    fn notified(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
+    fn on_notice(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
         let now = self.nodes.clock.now();
-        let first = self.with(keys, |queue| {
+        let first = self.with_queue(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             waiting.notices.insert(node, value.map(<[u8]>::to_vec));
             let same = waiting
@@ -213,17 +227,17 @@ impl WaitQueue {
             }
             let is_release = value.is_some();
             if is_release {
-                self.fairness.count_release(keys, now);
+                self.fairness.record_other_release(keys, now);
             }
-            let first = waiting.first(now).cloned()?;
-            let Some(turn) = self.fairness.turn_of_other(keys) else {
-                waiting.retry.next_in_turn(is_release, now);
+            let first = waiting.first_waiter(now).cloned()?;
+            let Some(turn) = self.fairness.other_turn_length(keys) else {
+                waiting.retry.on_own_turn(is_release, now);
                 return Some(first);
             };
             if is_release && first.has_alternatives {
-                waiting.retry.other_in_turn(now);
+                waiting.retry.on_other_turn(now);
             } else if is_release {
-                waiting.retry.not_before(now.after(turn));
+                waiting.retry.postpone_until(now.after(turn));
             }
             None
         });
@@ -232,20 +246,20 @@ impl WaitQueue {
 
     /// Returns when an attempt that begins `now` is over at the latest. Its task counts as polled
     /// until then.
-    fn end_of_attempt(&self, now: Moment) -> Moment {
+    fn attempt_deadline(&self, now: Moment) -> Moment {
         let rounds = self.nodes.limits.node_timeout.saturating_mul(2);
-        now.after(rounds.saturating_add(PERMIT_WAIT))
+        now.after(rounds.saturating_add(ATTEMPT_PERMIT_TIMEOUT))
     }
 
     /// Runs `change` on the queue for `keys`, and removes the queue if it is unused afterwards.
     ///
     /// NOTE: `change` must not wake a waiter or call a node. Both can run code that locks the
     /// queues again.
-    fn with<R>(&self, keys: &Keys, change: impl FnOnce(&mut Queue) -> R) -> R {
+    fn with_queue<R>(&self, keys: &Keys, change: impl FnOnce(&mut ResourceQueue) -> R) -> R {
         let mut queues = self.queues.lock();
         let mut entry = match queues.entry(Arc::clone(keys)) {
             Entry::Occupied(entry) => entry,
-            Entry::Vacant(entry) => entry.insert_entry(Queue::default()),
+            Entry::Vacant(entry) => entry.insert_entry(ResourceQueue::default()),
         };
         let queue = entry.get_mut();
         let result = change(queue);
@@ -264,15 +278,15 @@ impl WaitQueue {
     }
 }
 
-impl Queue {
+impl ResourceQueue {
     fn is_unused(&self) -> bool {
-        self.holder.is_none() && self.head_start.is_none() && self.waiting.is_none()
+        self.holder.is_none() && self.fast_path_until.is_none() && self.waiting.is_none()
     }
 
     /// Gives the first waiting task the successor of `lease`. `None` if that task must ask the
     /// nodes.
-    fn grant_next(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
-        let first = self.waiting.as_ref()?.first(now)?;
+    fn hand_to_first_waiter(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
+        let first = self.waiting.as_ref()?.first_waiter(now)?;
         let waiter = Some(first)
             .filter(|waiter| waiter.is_polled(now) && waiter.lease.lock().is_none())
             .cloned()?;
@@ -283,21 +297,21 @@ impl Queue {
     }
 
     /// Lets the first waiting task share the holder's claim, if both are readers.
-    fn share(&mut self, now: Moment) -> Option<Arc<Waiter>> {
+    fn share_with_first_reader(&mut self, now: Moment) -> Option<Arc<Waiter>> {
         let holder = self
             .holder
             .as_ref()
             .filter(|holder| holder.claim().is_shared())?
             .clone();
         holder.remaining(now)?;
-        self.grant_next(&holder, now)
+        self.hand_to_first_waiter(&holder, now)
     }
 }
 
-impl Waiting {
+impl WaitState {
     /// Returns the first waiter that is ready for its turn. If none is, returns the oldest waiter,
     /// because waking it may get its future polled again.
-    fn first(&self, now: Moment) -> Option<&Arc<Waiter>> {
+    fn first_waiter(&self, now: Moment) -> Option<&Arc<Waiter>> {
         self.waiters
             .iter()
             .find(|waiter| waiter.is_ready(now))
@@ -305,7 +319,7 @@ impl Waiting {
     }
 
     /// Whether `waiter` is a reader, and no polled writer waits before it.
-    fn is_among_readers(&self, waiter: &Arc<Waiter>, now: Moment) -> bool {
+    fn has_only_readers_ahead(&self, waiter: &Arc<Waiter>, now: Moment) -> bool {
         let mut before = self
             .waiters
             .iter()

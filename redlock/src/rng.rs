@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng, TryRng};
 
 thread_local! {
     /// Not `rand::rng()`, which panics if a guard in a `thread_local!` is dropped after it.
-    static OF_THREAD: Rc<RefCell<StdRng>> = seeded_by_system();
+    static THREAD_RNG: Rc<RefCell<StdRng>> = seeded_by_system();
 }
 
 /// A source of randomness for owner values and pauses.
@@ -39,16 +39,16 @@ impl Rng {
         bytes
     }
 
-    /// A time from `least` to `most`.
-    pub(crate) fn between(&self, least: Duration, most: Duration) -> Duration {
-        self.draw(|rng| rng.random_range(least..=most))
+    /// A time from `min` to `max`.
+    pub(crate) fn between(&self, min: Duration, max: Duration) -> Duration {
+        self.draw(|rng| rng.random_range(min..=max))
     }
 
     pub(crate) fn draw<T>(&self, draw: impl FnOnce(&mut dyn rand::Rng) -> T) -> T {
         match self {
             Self::System => {
-                let of_thread = OF_THREAD.try_with(Rc::clone);
-                let rng = of_thread.unwrap_or_else(|_| seeded_by_system());
+                let thread_rng = THREAD_RNG.try_with(Rc::clone);
+                let rng = thread_rng.unwrap_or_else(|_| seeded_by_system());
                 draw(&mut *rng.borrow_mut())
             }
             Self::Seeded(rng) => draw(&mut *rng.lock()),

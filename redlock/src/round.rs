@@ -20,16 +20,16 @@ use crate::failpoint::planted;
 use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::quorum::{Outcome, Tally, quorum};
-use crate::protocol::resource::holder;
+use crate::protocol::resource::holder_id;
 
 /// When waiting for a round ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Until {
+pub(crate) enum WaitUntil {
     /// A quorum has agreed, or can no longer be reached.
     Decided,
     /// The round is decided, and it is known whether rejections alone prevent a quorum. Only then
     /// is the lease lost, so a round that asks for a held lease waits for this.
-    Explained,
+    DecidedWithCause,
     /// Every node has responded.
     Complete,
 }
@@ -43,13 +43,13 @@ type Responses = SmallVec<[Option<Response>; 1]>;
 pub(crate) type OnDecided = Box<dyn FnOnce(usize) + Send>;
 
 /// Tells whether a request must still be sent to the node with the given number.
-type Condition = Box<dyn Fn(usize) -> bool + Send + Sync>;
+type SendCondition = Box<dyn Fn(usize) -> bool + Send + Sync>;
 
 /// One request to every node, and the responses so far.
 pub(crate) struct Round {
     state: Mutex<State>,
     is_withdrawn: AtomicBool,
-    condition: Option<Condition>,
+    condition: Option<SendCondition>,
 }
 
 struct State {
@@ -57,23 +57,23 @@ struct State {
     tally: Tally,
     on_decided: Option<OnDecided>,
     /// The one task that waits for this round, and what it waits for.
-    waiter: Option<(Until, Waker)>,
+    waiter: Option<(WaitUntil, Waker)>,
 }
 
 impl State {
-    fn has_reached(&self, until: Until) -> bool {
+    fn has_reached(&self, until: WaitUntil) -> bool {
         match until {
-            Until::Decided => self.tally.outcome() != Outcome::Pending,
-            Until::Explained => {
-                self.has_reached(Until::Decided) && !self.tally.may_become_refuted()
+            WaitUntil::Decided => self.tally.outcome() != Outcome::Pending,
+            WaitUntil::DecidedWithCause => {
+                self.has_reached(WaitUntil::Decided) && !self.tally.may_get_too_many_rejections()
             }
-            Until::Complete => self.tally.answered() == self.responses.len(),
+            WaitUntil::Complete => self.tally.responded() == self.responses.len(),
         }
     }
 
     /// Returns how many other processes subscribe to the released lock: the largest number of any
     /// node.
-    fn listeners(&self) -> usize {
+    fn max_listeners(&self) -> usize {
         let listeners = |response: &Option<Response>| match response {
             Some(Ok(Reply::Released { listeners })) => *listeners,
             _ => 0,
@@ -102,7 +102,7 @@ impl Round {
     }
 
     /// Waits for `until`, at most `limit`. True if it was reached.
-    async fn reaches(&self, until: Until, limit: Duration) -> bool {
+    async fn wait_until(&self, until: WaitUntil, limit: Duration) -> bool {
         let reached = poll_fn(|cx| {
             let mut state = self.state.lock();
             if state.has_reached(until) {
@@ -115,9 +115,9 @@ impl Round {
     }
 
     /// Returns a consistent snapshot of the round, which had this time limit.
-    fn verdict(&self, limit: Duration) -> Verdict {
+    fn snapshot(&self, limit: Duration) -> RoundSnapshot {
         let state = self.state.lock();
-        Verdict {
+        RoundSnapshot {
             tally: state.tally,
             responses: state.responses.clone(),
             limit,
@@ -130,7 +130,7 @@ impl Round {
     }
 
     /// Whether an acquire may have set a key on node number `node`.
-    pub(crate) fn may_hold(&self, node: usize) -> bool {
+    pub(crate) fn may_have_set_key(&self, node: usize) -> bool {
         match &self.state.lock().responses[node] {
             Some(Ok(Reply::Held { .. })) => false,
             Some(Ok(_)) => true,
@@ -144,8 +144,8 @@ impl Round {
     }
 
     /// Whether rejections alone have prevented a quorum.
-    pub(crate) fn is_refuted(&self) -> bool {
-        self.state.lock().tally.refuted()
+    pub(crate) fn too_many_rejected(&self) -> bool {
+        self.state.lock().tally.too_many_rejected()
     }
 }
 
@@ -163,12 +163,12 @@ impl Recipient for Round {
             Err(_) => state.tally.failed(),
         }
         state.responses[node] = Some(response);
-        if !state.has_reached(Until::Decided) {
+        if !state.has_reached(WaitUntil::Decided) {
             return;
         }
         let on_decided = state.on_decided.take();
-        let listeners = state.listeners();
-        let is_awaited = |(until, _): &(Until, Waker)| state.has_reached(*until);
+        let listeners = state.max_listeners();
+        let is_awaited = |(until, _): &(WaitUntil, Waker)| state.has_reached(*until);
         let is_due = state.waiter.as_ref().is_some_and(is_awaited);
         let waiter = state.waiter.take_if(|_| is_due);
         // Unlock before calling the callback and the waker, because their code may lock this round
@@ -184,14 +184,14 @@ impl Recipient for Round {
 }
 
 /// A snapshot of a round, taken when it was decided or timed out.
-pub(crate) struct Verdict {
+pub(crate) struct RoundSnapshot {
     pub(crate) tally: Tally,
     pub(crate) responses: Responses,
     /// How long the nodes had to respond.
     limit: Duration,
 }
 
-impl Verdict {
+impl RoundSnapshot {
     /// Returns the nodes that failed. A silent node counts only if the round timed out, because a
     /// round that is lost early does not wait for all nodes. Beside a key that never expires, it
     /// does wait.
@@ -201,7 +201,7 @@ impl Verdict {
             Cause::WrongType,
             "the key never expires, so it is not a lease",
         );
-        let has_waited = self.tally.outcome() == Outcome::Pending || self.has_some_data();
+        let has_waited = self.tally.outcome() == Outcome::Pending || self.has_data_on_minority();
         let error_of = |node: usize| match &self.responses[node] {
             Some(Ok(Reply::NotHeld)) => Some(lost.clone()),
             Some(Ok(Reply::Held {
@@ -241,47 +241,48 @@ impl Verdict {
     }
 
     /// Whether two nodes are the same server, which would vote twice.
-    pub(crate) fn has_duplicates(&self) -> bool {
+    pub(crate) fn has_duplicate_nodes(&self) -> bool {
         self.errors()
             .any(|error| matches!(error.cause(), Cause::SameServer { .. }))
     }
 
     /// How many nodes failed for a reason that no retry can fix.
-    pub(crate) fn lasting(&self) -> usize {
+    pub(crate) fn permanent_failure_count(&self) -> usize {
         self.errors().filter(|error| error.is_lasting()).count()
     }
 
     /// Whether so many nodes failed for a lasting reason that no retry can reach a quorum.
-    pub(crate) fn is_hopeless(&self) -> bool {
+    pub(crate) fn is_permanent_failure(&self) -> bool {
         let nodes = self.responses.len();
-        self.lasting() > nodes - quorum(nodes)
+        self.permanent_failure_count() > nodes - quorum(nodes)
     }
 
     /// How many nodes have a key that never expires.
-    fn data(&self) -> usize {
-        self.held().filter(|(_, left)| left.is_none()).count()
+    fn data_key_count(&self) -> usize {
+        self.holders().filter(|(_, left)| left.is_none()).count()
     }
 
     /// Whether keys that never expire leave no quorum by themselves.
     pub(crate) fn is_blocked_by_data(&self) -> bool {
         let nodes = self.responses.len();
-        self.data() > nodes - quorum(nodes)
+        self.data_key_count() > nodes - quorum(nodes)
     }
 
     /// Whether there are keys that never expire, but too few to prevent a quorum by themselves.
-    pub(crate) fn has_some_data(&self) -> bool {
-        self.data() > 0 && !self.is_blocked_by_data()
+    pub(crate) fn has_data_on_minority(&self) -> bool {
+        self.data_key_count() > 0 && !self.is_blocked_by_data()
     }
 
     /// Whether keys that never expire leave a quorum only with nodes that have failed or are
     /// silent. The end of a lease does not help then, but the return of a node does.
-    pub(crate) fn lacks_nodes_beside_data(&self) -> bool {
+    pub(crate) fn is_blocked_by_data_and_outage(&self) -> bool {
         let replies = self.responses.iter().flatten().flatten().count();
-        self.has_some_data() && replies - self.data() < quorum(self.responses.len())
+        self.has_data_on_minority()
+            && replies - self.data_key_count() < quorum(self.responses.len())
     }
 
     /// The tokens of the nodes that granted.
-    pub(crate) fn tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {
+    pub(crate) fn granted_tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {
         self.responses.iter().filter_map(|response| match response {
             Some(Ok(Reply::Granted { token })) => Some(*token),
             _ => None,
@@ -289,9 +290,9 @@ impl Verdict {
     }
 
     /// The leases of other clients: on each node the holder, and the remaining time if it ends.
-    pub(crate) fn held(&self) -> impl Iterator<Item = (&[u8], Option<Duration>)> {
+    pub(crate) fn holders(&self) -> impl Iterator<Item = (&[u8], Option<Duration>)> {
         self.responses.iter().filter_map(|response| match response {
-            Some(Ok(Reply::Held { value, remaining })) => Some((holder(value), *remaining)),
+            Some(Ok(Reply::Held { value, remaining })) => Some((holder_id(value), *remaining)),
             _ => None,
         })
     }

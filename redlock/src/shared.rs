@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::clock::Moment;
-use crate::error::{Cause, GUARD_OFF, NodeFailure, hint_for_tests, join_failures};
+use crate::error::{Cause, NodeFailure, RESTART_GUARD_OFF_SETTING, hint_for_tests, join_failures};
 use crate::key_cache::KeyCache;
 use crate::lease::Lease;
 use crate::lease::renewals::Renewals;
@@ -15,17 +15,17 @@ use crate::node::{Peers, Request};
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, owner_value};
-use crate::queue::{FirstReaders, Keys, PERMIT_WAIT, WaitQueue};
+use crate::queue::{ATTEMPT_PERMIT_TIMEOUT, FirstReaders, Keys, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
 
 /// Most attempts at a time. With more, a burst of attempts delays all responses past their
 /// timeouts: 1,024 on two cores sometimes did.
-const ATTEMPTS: usize = 256;
+const MAX_CONCURRENT_ATTEMPTS: usize = 256;
 
 /// A quarantine may outlast its announced time by this much, because the node votes only after one
 /// more `INFO`.
-const QUARANTINE_SLACK: Duration = Duration::from_secs(2);
+const RESTART_GUARD_LOG_MARGIN: Duration = Duration::from_secs(2);
 
 /// What all handles, guards and requests of one manager share.
 pub(crate) struct Shared {
@@ -39,10 +39,10 @@ pub(crate) struct Shared {
     pub(crate) wait: Option<Duration>,
     /// The largest tokens seen that were ahead of the time of day. Nodes agree on a proposal above
     /// them in one round trip.
-    tokens: KeyCache<FencingToken>,
-    attempts: Semaphore,
+    largest_tokens: KeyCache<FencingToken>,
+    attempt_permits: Semaphore,
     /// The end of the quarantine that the log has named last.
-    logged_until: Mutex<Option<Moment>>,
+    restart_guard_logged_until: Mutex<Option<Moment>>,
 }
 
 impl Shared {
@@ -62,32 +62,37 @@ impl Shared {
             prefix,
             owner,
             wait,
-            tokens: KeyCache::default(),
-            attempts: Semaphore::new(ATTEMPTS),
-            logged_until: Mutex::new(None),
+            largest_tokens: KeyCache::default(),
+            attempt_permits: Semaphore::new(MAX_CONCURRENT_ATTEMPTS),
+            restart_guard_logged_until: Mutex::new(None),
         }
     }
 
     /// Waits for a permit for one attempt, at most `left` and at most a second. Returns `None`
     /// after that: the attempt then runs without a permit.
-    pub(crate) async fn permit(&self, left: Option<Duration>) -> Option<SemaphorePermit<'_>> {
-        if let Ok(permit) = self.attempts.try_acquire() {
+    pub(crate) async fn acquire_attempt_permit(
+        &self,
+        left: Option<Duration>,
+    ) -> Option<SemaphorePermit<'_>> {
+        if let Ok(permit) = self.attempt_permits.try_acquire() {
             // Yield to tokio if this task's budget is used up. Otherwise a loop of attempts on
             // nodes that respond at once would starve other tasks.
             tokio::task::coop::consume_budget().await;
             return Some(permit);
         }
-        let most = left.map_or(PERMIT_WAIT, |left| left.min(PERMIT_WAIT));
-        tokio::time::timeout(most, self.attempts.acquire())
+        let limit = left.map_or(ATTEMPT_PERMIT_TIMEOUT, |left| {
+            left.min(ATTEMPT_PERMIT_TIMEOUT)
+        });
+        tokio::time::timeout(limit, self.attempt_permits.acquire())
             .await
             .ok()?
             .ok()
     }
 
     /// Returns a claim on `keys` with a unique value, which names `owner` or else the manager's.
-    pub(crate) fn claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
+    pub(crate) fn new_claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
         let value = owner_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
-        let life = self.nodes.limits.long_counter_life();
+        let life = self.nodes.limits.long_counter_ttl();
         let claim = Claim::new(Arc::clone(keys), value).remembered_for(life);
         Arc::new(match access {
             Access::Exclusive => claim,
@@ -96,14 +101,14 @@ impl Shared {
     }
 
     /// Whether this manager holds a lease on `keys` with this `value`.
-    pub(crate) fn has_set(&self, keys: &Keys, value: &[u8]) -> bool {
+    pub(crate) fn holds_lease_with_value(&self, keys: &Keys, value: &[u8]) -> bool {
         let is_its_value = |lease: Lease| lease.claim().value().as_bytes() == value;
         self.queue.holder(keys).is_some_and(is_its_value)
     }
 
     /// Logs why locks wait, if some of the nodes that have failed wait out the restart guard. Each
     /// such time gets one line.
-    pub(crate) fn log_quarantine(&self, failures: &[NodeFailure]) {
+    pub(crate) fn log_restart_guard_wait(&self, failures: &[NodeFailure]) {
         let remaining = |failure: &NodeFailure| match failure.cause {
             Cause::Quarantined { remaining } => Some(remaining),
             _ => None,
@@ -112,11 +117,11 @@ impl Shared {
             return;
         };
         let now = self.nodes.clock.now();
-        let end = now.after(longest + QUARANTINE_SLACK);
-        let logged_until = self.logged_until.lock().replace(end);
-        if logged_until.is_none_or(|until| until < now) {
+        let end = now.after(longest + RESTART_GUARD_LOG_MARGIN);
+        let restart_guard_logged_until = self.restart_guard_logged_until.lock().replace(end);
+        if restart_guard_logged_until.is_none_or(|until| until < now) {
             let nodes = join_failures(failures);
-            let hint = hint_for_tests(failures, GUARD_OFF);
+            let hint = hint_for_tests(failures, RESTART_GUARD_OFF_SETTING);
             tracing::info!("lock requests are waiting for the restart guard: {nodes}{hint}");
         }
     }
@@ -124,11 +129,14 @@ impl Shared {
     /// Proposes the top of `range` tokens, all above `floor`. It follows the time of day in
     /// microseconds, so tokens grow even if nodes lose their counters. It is above all tokens seen,
     /// so that nodes agree.
-    pub(crate) fn proposal(&self, keys: &[String], floor: u64, range: u32) -> FencingToken {
+    pub(crate) fn propose_token(&self, keys: &[String], floor: u64, range: u32) -> FencingToken {
         let range = u64::from(range);
         let first = self.nodes.clock.unix_micros().max(floor + 1).min(MAX_TOKEN);
         let first = FencingToken::new(first).unwrap_or(FencingToken::ZERO);
-        let seen = keys.iter().filter_map(|key| self.tokens.get(key)).max();
+        let seen = keys
+            .iter()
+            .filter_map(|key| self.largest_tokens.get(key))
+            .max();
         first
             .above(range - 1)
             .max(seen.and_then(|seen| seen.above(range)))
@@ -137,25 +145,27 @@ impl Shared {
 
     /// Notes a granted `token`, unless the time of day has passed it. Then the next proposal is
     /// larger anyway. If the clock is set back, the counters on the nodes still raise it.
-    pub(crate) fn remember(&self, keys: &[String], token: FencingToken) {
+    pub(crate) fn remember_token(&self, keys: &[String], token: FencingToken) {
         if token.get() < self.nodes.clock.unix_micros() {
             return;
         }
-        keys.iter()
-            .for_each(|key| self.tokens.update(key, |seen| seen.max(Some(token))));
+        keys.iter().for_each(|key| {
+            self.largest_tokens
+                .update(key, |seen| seen.max(Some(token)))
+        });
     }
 
     /// Sends the release of a lease's `claim` to every node. If `keep` is not zero, the keys expire
     /// after it. It is retried for `max_ttl`, or longer if the keys may be `prolonged` beyond that.
     /// Returns at once and needs no runtime.
-    pub(crate) fn release(
+    pub(crate) fn send_release(
         &self,
         claim: &Arc<Claim>,
         keep: Duration,
         prolonged: Duration,
         on_decided: OnDecided,
     ) -> Arc<Round> {
-        self.nodes.ask_and_then(Some(on_decided), |_| {
+        self.nodes.start_round_with_callback(Some(on_decided), |_| {
             Some(Request::Release {
                 claim: Arc::clone(claim),
                 notify: true,
@@ -170,6 +180,6 @@ impl Drop for Shared {
     /// Waits for the responses to releases, so that a program that ends now leaves no key.
     fn drop(&mut self) {
         self.renewals.close();
-        self.nodes.flush();
+        self.nodes.flush_releases();
     }
 }

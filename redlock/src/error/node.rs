@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::shown;
+use super::format_duration;
 
 /// Why a node did not vote.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +24,7 @@ pub enum Cause {
     WrongType,
     /// The server was started or promoted so recently that it may be missing a lease that is still
     /// valid.
-    #[error("started recently, does not vote for another {}", shown(*remaining))]
+    #[error("started recently, does not vote for another {}", format_duration(*remaining))]
     Quarantined {
         /// The time until the node votes again.
         remaining: Duration,
@@ -122,7 +122,7 @@ impl NodeFailure {
 
     /// Returns the cause and the detail, for people.
     pub(crate) fn reason(&self) -> String {
-        let cause = in_words(&self.cause, self.kind);
+        let cause = describe_cause(&self.cause, self.kind);
         match self.detail.as_str() {
             "" => cause,
             detail => format!("{cause} ({detail})"),
@@ -137,10 +137,13 @@ impl fmt::Display for NodeFailure {
 }
 
 /// Returns the text of `cause`. Its own text would call a failover a start.
-fn in_words(cause: &Cause, kind: FailureKind) -> String {
+fn describe_cause(cause: &Cause, kind: FailureKind) -> String {
     match (cause, kind) {
         (Cause::Quarantined { remaining }, FailureKind::RecentFailover) => {
-            format!("the restart guard lasts another {}", shown(*remaining))
+            format!(
+                "the restart guard lasts another {}",
+                format_duration(*remaining)
+            )
         }
         _ => cause.to_string(),
     }
@@ -265,7 +268,7 @@ impl NodeError {
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cause = in_words(&self.cause, self.kind);
+        let cause = describe_cause(&self.cause, self.kind);
         match self.detail.as_str() {
             "" => f.write_str(&cause),
             detail => write!(f, "{cause}: {detail}"),

@@ -6,7 +6,7 @@ use super::Lease;
 use crate::background;
 
 /// Timers stop while a computer sleeps, so the validity is checked at least this often.
-const RECHECK: Duration = Duration::from_millis(250);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Lease {
     /// Waits until at most `margin` of the validity is left, or the lease is over. This gives your
@@ -59,7 +59,7 @@ impl Lease {
                 if spare.is_zero() {
                     return;
                 }
-                let _ = tokio::time::timeout(spare.min(RECHECK), lease.lost()).await;
+                let _ = tokio::time::timeout(spare.min(CLOCK_CHECK_INTERVAL), lease.lost()).await;
             }
         })
     }

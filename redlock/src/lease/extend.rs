@@ -12,7 +12,7 @@ use crate::metrics;
 use crate::node::{Reply, Request};
 use crate::protocol::quorum::{Outcome, quorum};
 use crate::protocol::renewal::retry_pause;
-use crate::round::{Round, Until, Verdict};
+use crate::round::{Round, RoundSnapshot, WaitUntil};
 
 /// An extension by a quorum.
 pub(super) struct Extension {
@@ -26,7 +26,7 @@ impl Lease {
     /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value,
     /// within the old validity. The round takes at most `limit`, and `extra` while connections come
     /// up.
-    pub(super) async fn extend_by(
+    pub(super) async fn run_extension(
         &self,
         ttl: Duration,
         limit: Duration,
@@ -35,17 +35,23 @@ impl Lease {
         let nodes = &self.inner.nodes;
         let start = nodes.clock.now();
         let round = self.send_extension(ttl)?;
-        let verdict = nodes.wait(&round, Until::Explained, limit, extra).await;
+        let snapshot = nodes
+            .wait(&round, WaitUntil::DecidedWithCause, limit, extra)
+            .await;
         if planted("heal-before-quorum") {
             self.heal(&round).await;
         }
-        if let Some(reason) = self.loss() {
+        if let Some(reason) = self.loss_reason() {
             return Err(ExtendError::Lost(reason));
         }
         let elapsed = nodes.clock.now().since(start);
-        let count =
-            |outcome| metrics::count("redlock_renewals_total", Some(("outcome", outcome)), 1);
-        match (outcome(&verdict), nodes.limits.validity(ttl, elapsed)) {
+        let count = |outcome| {
+            metrics::increment_counter("redlock_renewals_total", Some(("outcome", outcome)), 1)
+        };
+        match (
+            extension_outcome(&snapshot),
+            nodes.limits.validity(ttl, elapsed),
+        ) {
             (Outcome::Won, Some(validity)) => {
                 let extension = Extension {
                     round,
@@ -53,18 +59,18 @@ impl Lease {
                     start,
                     deadline: start.after(elapsed + validity),
                 };
-                self.apply(&extension);
+                self.apply_extension(&extension);
                 count("extended");
                 Ok(extension)
             }
-            _ if verdict.tally.refuted() => {
+            _ if snapshot.tally.too_many_rejected() => {
                 count("lost");
                 Err(ExtendError::Lost(self.lose_claim()))
             }
             _ => {
                 count("failed");
                 Err(ExtendError::Unavailable {
-                    nodes: verdict.failures(nodes),
+                    nodes: snapshot.failures(nodes),
                 })
             }
         }
@@ -75,15 +81,15 @@ impl Lease {
         let grant = &self.inner.grant;
         let request = Request::Extend {
             claim: Arc::clone(&grant.claim),
-            ttl: ttl.max(self.left_to_keep()),
+            ttl: ttl.max(self.remaining_min_hold()),
             token: grant.range.top,
         };
         let round = self.send_unless_over(&request);
         // No request was sent if the lease is already lost. Look up the reason only here, after the
-        // `sending` mutex is unlocked, because `loss` may write to the log, which can block.
-        let round =
-            round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
-        self.note_asked(&round, |_| true);
+        // `sending` mutex is unlocked, because `loss_reason` may write to the log, which can block.
+        let round = round
+            .ok_or_else(|| ExtendError::Lost(self.loss_reason().unwrap_or(LossReason::Deadline)))?;
+        self.record_round(&round, |_| true);
         Ok(round)
     }
 
@@ -93,12 +99,12 @@ impl Lease {
         // release. With `hold_at_least` the keys outlive the release, and a late extension
         // would prolong them.
         let _sending = self.inner.sending.lock();
-        let ask = || self.inner.nodes.ask(|_| Some(request.clone()));
+        let ask = || self.inner.nodes.start_round(|_| Some(request.clone()));
         self.is_valid().then(ask)
     }
 
     /// Moves the deadline, and plans the next renewal.
-    fn apply(&self, extension: &Extension) {
+    fn apply_extension(&self, extension: &Extension) {
         let mut state = self.inner.state.lock();
         state.deadline = state.deadline.max(extension.deadline);
         if state.renew_at.is_some() {
@@ -127,38 +133,38 @@ impl Lease {
     pub(super) async fn heal(&self, extended: &Round) {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
-        let limit = nodes.limits.round(ttl);
-        let verdict = nodes
-            .wait(extended, Until::Complete, limit, Duration::ZERO)
+        let limit = nodes.limits.round_timeout(ttl);
+        let snapshot = nodes
+            .wait(extended, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
-        let is_lost = |node: usize| matches!(verdict.responses[node], Some(Ok(Reply::NotHeld)));
+        let is_lost = |node: usize| matches!(snapshot.responses[node], Some(Ok(Reply::NotHeld)));
         if !(0..nodes.len()).any(is_lost) {
             return;
         }
         let claim = &self.inner.grant.claim;
         let request = Request::Heal {
             claim: Arc::clone(claim),
-            ttl: ttl.max(self.left_to_keep()),
+            ttl: ttl.max(self.remaining_min_hold()),
             token: self.inner.grant.range.top,
         };
         let lost: Vec<_> = (0..nodes.len()).map(is_lost).collect();
-        let is_safe = self.is_safe_to_heal();
+        let is_safe = self.heal_safety_check();
         let round = {
             // Hold the `sending` lock, which `Lease::release` takes too. The keys are then restored
             // before the release or not at all.
             let _sending = self.inner.sending.lock();
-            if self.loss().is_some() && !planted("heal-before-quorum") {
+            if self.loss_reason().is_some() && !planted("heal-before-quorum") {
                 return;
             }
-            nodes.ask_if(move |node| lost[node] && is_safe(node), &request)
+            nodes.start_round_if(move |node| lost[node] && is_safe(node), &request)
         };
-        self.note_asked(&round, is_lost);
+        self.record_round(&round, is_lost);
         let healed = nodes
-            .wait(&round, Until::Complete, limit, Duration::ZERO)
+            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
         let mut replies = healed.responses.iter().flatten().flatten();
         if replies.any(|reply| *reply == Reply::Done) {
-            metrics::count("redlock_heals_total", None, 1);
+            metrics::increment_counter("redlock_heals_total", None, 1);
             let claim = Arc::clone(claim);
             background::log(
                 move || tracing::info!(keys = ?claim.keys(), "restoring a lease on nodes that lost it"),
@@ -172,9 +178,11 @@ impl Lease {
     /// restart guard ends. The next renewal could rest on the healed node, and let the key expire
     /// on the node that this client still needs. So the quorum that has just extended the lease
     /// must keep the keys until the guard has ended.
-    fn is_safe_to_heal(&self) -> impl Fn(usize) -> bool + Send + Sync + use<> {
+    fn heal_safety_check(&self) -> impl Fn(usize) -> bool + Send + Sync + use<> {
         let nodes = &self.inner.nodes;
-        let kept = nodes.limits.validity(self.left_to_keep(), Duration::ZERO);
+        let kept = nodes
+            .limits
+            .validity(self.remaining_min_hold(), Duration::ZERO);
         let kept_until = nodes.clock.now().after(kept.unwrap_or_default());
         let until = self.inner.state.lock().deadline.max(kept_until);
         // Capture the nodes weakly. A node's queue stores this closure, so a strong reference would
@@ -192,7 +200,7 @@ impl Lease {
 
     /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has
     /// taken the lease. Plans the retry.
-    pub(super) fn begin_renewal(&self) -> Option<Duration> {
+    pub(super) fn start_renewal_if_due(&self) -> Option<Duration> {
         let now = self.inner.nodes.clock.now();
         let mut state = self.inner.state.lock();
         state.renew_at.filter(|at| *at <= now)?;
@@ -204,9 +212,9 @@ impl Lease {
         if state.is_untaken {
             return None;
         }
-        let left = state.end().since(now);
+        let left = state.ends_at().since(now);
         drop(state);
-        for other in self.renewed_along(ttl, now) {
+        for other in self.readers_renewed_together(ttl, now) {
             let renew_at = &mut other.inner.state.lock().renew_at;
             *renew_at = renew_at.map(|at| at.max(retry_at));
         }
@@ -218,10 +226,10 @@ impl Lease {
     /// Renews the lease once, in at most `limit`. Returns the round, for [`heal`](Self::heal).
     pub(super) async fn renew(&self, limit: Duration) -> Option<Arc<Round>> {
         let ttl = self.inner.state.lock().ttl;
-        match self.extend_by(ttl, limit, self.validity()).await {
+        match self.run_extension(ttl, limit, self.validity()).await {
             Ok(extension) => {
-                for other in self.renewed_along(ttl, self.inner.nodes.clock.now()) {
-                    other.apply(&extension);
+                for other in self.readers_renewed_together(ttl, self.inner.nodes.clock.now()) {
+                    other.apply_extension(&extension);
                 }
                 Some(extension.round)
             }
@@ -236,12 +244,12 @@ impl Lease {
     }
 
     /// Returns the leases of other readers that a renewal for `ttl` serves too.
-    fn renewed_along(&self, ttl: Duration, now: Moment) -> Vec<Self> {
+    fn readers_renewed_together(&self, ttl: Duration, now: Moment) -> Vec<Self> {
         let mut others = self.other_readers();
         others.retain(|other| {
             let state = other.inner.state.lock();
             let is_renewed = state.renew_at.is_some() && !state.is_untaken;
-            is_renewed && state.ttl == ttl && now < state.end()
+            is_renewed && state.ttl == ttl && now < state.ends_at()
         });
         others
     }
@@ -249,13 +257,13 @@ impl Lease {
 
 /// Returns the outcome of an extension. The planted bug `quorum-over-granted` counts only nodes
 /// that responded.
-fn outcome(verdict: &Verdict) -> Outcome {
+fn extension_outcome(snapshot: &RoundSnapshot) -> Outcome {
     if planted("quorum-over-granted") {
-        let replies = verdict.responses.iter().flatten().flatten();
+        let replies = snapshot.responses.iter().flatten().flatten();
         let (yes, no): (Vec<_>, Vec<_>) = replies.partition(|reply| **reply == Reply::Done);
         if !yes.is_empty() && yes.len() >= quorum(yes.len() + no.len()) {
             return Outcome::Won;
         }
     }
-    verdict.tally.outcome()
+    snapshot.tally.outcome()
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::readers::Readers;
-use super::{Gaps, Lease};
+use super::{Lease, MissingNodes};
 use crate::clock::Moment;
 use crate::protocol::fencing::{FencingToken, TokenRange};
 use crate::protocol::limits::Access;
@@ -25,23 +25,23 @@ pub(crate) struct Grant {
     pub(crate) range: TokenRange,
     /// Whether other processes wanted the lock when it was asked for.
     pub(crate) was_contended: bool,
-    pub(crate) holders: Holders,
+    pub(crate) holders: ClaimHolders,
     /// The nodes that did not grant the claim, and are not known to hold it yet.
-    pub(crate) gaps: Option<Arc<Gaps>>,
+    pub(crate) missing_nodes: Option<Arc<MissingNodes>>,
 }
 
 /// The guards of this process that hold one claim.
 #[derive(Clone)]
-pub(crate) enum Holders {
+pub(crate) enum ClaimHolders {
     /// One guard at a time.
     Writer,
     /// Any number of guards together.
     Readers(Arc<Readers>),
 }
 
-impl Holders {
+impl ClaimHolders {
     /// Returns the one holder of a claim that was just won.
-    pub(crate) fn first(access: Access, range: TokenRange) -> Self {
+    pub(crate) fn for_new_claim(access: Access, range: TokenRange) -> Self {
         match access {
             Access::Exclusive => Self::Writer,
             Access::Shared => Self::Readers(Arc::new(Readers::new(range))),
@@ -63,8 +63,8 @@ impl Holders {
     }
 
     /// Returns the range that says how long further readers may join without asking the nodes.
-    pub(super) fn range(&self) -> Option<TokenRange> {
-        self.readers().map(Readers::range)
+    pub(super) fn token_range(&self) -> Option<TokenRange> {
+        self.readers().map(Readers::token_range)
     }
 
     /// Counts a further guard. False if the last reader has left, because the claim is then

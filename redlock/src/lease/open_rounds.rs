@@ -12,16 +12,16 @@ use crate::clock::Moment;
 use crate::protocol::renewal::retry_pause;
 
 #[derive(Default)]
-pub(super) struct OpenRounds {
+pub(super) struct RenewalsInFlight {
     /// The number of open rounds, by the id of their lease.
     counts: HashMap<u64, usize>,
     /// When the last retry began beside an open round.
     overlapped_at: Option<Moment>,
 }
 
-impl OpenRounds {
+impl RenewalsInFlight {
     /// Counts a renewal of `lease`. False if it must be left out.
-    pub(super) fn begin(&mut self, lease: &Lease, now: Moment) -> bool {
+    pub(super) fn try_start(&mut self, lease: &Lease, now: Moment) -> bool {
         let count = self.counts.entry(lease.inner.id).or_default();
         if *count > 0 {
             let spacing = retry_pause(lease.inner.state.lock().ttl) / 4;
@@ -34,7 +34,7 @@ impl OpenRounds {
         true
     }
 
-    pub(super) fn end(&mut self, lease: &Lease) {
+    pub(super) fn finish(&mut self, lease: &Lease) {
         if let Entry::Occupied(mut count) = self.counts.entry(lease.inner.id) {
             *count.get_mut() -= 1;
             if *count.get() == 0 {

@@ -47,7 +47,7 @@ impl Readers {
         }
     }
 
-    pub(super) fn range(&self) -> TokenRange {
+    pub(super) fn token_range(&self) -> TokenRange {
         self.state.lock().range
     }
 
@@ -96,16 +96,23 @@ impl Lease {
             return Vec::new();
         };
         let state = readers.state.lock();
-        let others = state.leases().filter(|it| it.inner.id != self.inner.id);
+        let others = state
+            .leases()
+            .filter(|lease| lease.inner.id != self.inner.id);
         others.collect()
     }
 
     /// Returns a lease under this claim for a reader that comes late. It must be
-    /// [confirmed](Self::confirm) before it is used. `None` if the reader needs a claim of its own.
+    /// [confirmed](Self::confirm_late_reader) before it is used. `None` if the reader needs a claim
+    /// of its own.
     ///
     /// The reader gets the token of the claim. That is above the token of every earlier writer,
     /// because no writer has had the lock while one of the leases was valid.
-    pub(crate) fn late_reader(&self, options: LockOptions, was_contended: bool) -> Option<Self> {
+    pub(crate) fn lease_for_late_reader(
+        &self,
+        options: LockOptions,
+        was_contended: bool,
+    ) -> Option<Self> {
         let Inner { grant, nodes, .. } = &*self.inner;
         let is_plain = self.inner.at_least.is_zero() && !self.inner.has_own_owner;
         if !is_plain || grant.token.get() <= options.floor {
@@ -113,20 +120,20 @@ impl Lease {
         }
         let now = nodes.clock.now();
         let left = grant.holders.readers()?.validity(now)?;
-        let most = nodes.limits.validity(options.ttl, Duration::ZERO)?;
+        let max_validity = nodes.limits.validity(options.ttl, Duration::ZERO)?;
         let mut late = grant.clone();
         late.start = now;
-        late.deadline = now.after(left.min(most));
+        late.deadline = now.after(left.min(max_validity));
         late.was_contended = was_contended;
-        self.under_same_claim(late, options)
+        self.new_under_same_claim(late, options)
     }
 
     /// Extends the lease of a late reader to its ttl, which shows that a quorum still lists the
     /// claim. The round may take `extra` longer while connections come up.
-    pub(crate) async fn confirm(&self, extra: Duration) -> Result<(), ExtendError> {
+    pub(crate) async fn confirm_late_reader(&self, extra: Duration) -> Result<(), ExtendError> {
         let ttl = self.inner.state.lock().ttl;
-        let limit = self.inner.nodes.limits.round(ttl);
-        let extension = self.extend_by(ttl, limit, extra).await?;
+        let limit = self.inner.nodes.limits.round_timeout(ttl);
+        let extension = self.run_extension(ttl, limit, extra).await?;
         // Restore the key on nodes that have lost it. Periodic renewals normally do that. But
         // readers that overlap can keep the lock for long, while each of them leaves before its
         // first renewal is due.
@@ -147,13 +154,13 @@ impl Lease {
     }
 
     /// Notes that a writer may wait for the readers of this claim.
-    pub(crate) fn note_writer(&self) {
+    pub(crate) fn record_waiting_writer(&self) {
         if let Some(readers) = self.inner.grant.holders.readers() {
             readers.state.lock().is_wanted = true;
         }
     }
 
-    /// Whether a writer was [noted](Self::note_writer), and no reader was admitted since.
+    /// Whether a writer was [noted](Self::record_waiting_writer), and no reader was admitted since.
     pub(crate) fn is_wanted_by_writer(&self) -> bool {
         let readers = self.inner.grant.holders.readers();
         readers.is_some_and(|readers| readers.state.lock().is_wanted)
@@ -174,7 +181,7 @@ impl Lease {
             claim: Arc::clone(&grant.claim),
             token: grant.range.top,
         };
-        Some(nodes.ask(|_| Some(request.clone())))
+        Some(nodes.start_round(|_| Some(request.clone())))
     }
 }
 
@@ -207,7 +214,7 @@ mod tests {
         let first = redlock.lock_shared("catalog").await.unwrap();
         tokio::time::sleep(SECOND).await;
         options.floor = first.fence().get() - 1;
-        let late = first.late_reader(options, false).unwrap();
+        let late = first.lease_for_late_reader(options, false).unwrap();
         assert_eq!(late.validity(), first.validity());
     }
 

@@ -13,16 +13,16 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use super::Lease;
-use super::open_rounds::OpenRounds;
+use super::open_rounds::RenewalsInFlight;
 use crate::background;
 use crate::clock::{Clock, Moment};
 
 /// Timers stop while a computer sleeps, so the task checks the clock at least this often while
 /// there are leases.
-const RECHECK: Duration = Duration::from_millis(250);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Most renewals at a time. After a stall all leases are due at once, and more requests would not
 /// get responses sooner.
-const RENEWALS: usize = 1024;
+const MAX_CONCURRENT_RENEWALS: usize = 1024;
 /// Shortest sleep of the task, so that leases which are due together are renewed in one call.
 const RENEWAL_BATCH_WINDOW: Duration = Duration::from_millis(4);
 
@@ -58,7 +58,7 @@ impl Renewals {
     pub(crate) fn schedule(self: &Arc<Self>, lease: &Lease) {
         let mut schedule = self.schedule.lock();
         // Compute the due time while the schedule is locked. Otherwise a lease that ends now could
-        // be added again after `forget` has removed it.
+        // be added again after `unschedule` has removed it.
         let Some(at) = lease.next_due() else { return };
         let id = lease.inner.id;
         if let Some(old) = lease.inner.state.lock().scheduled_at.replace(at) {
@@ -66,14 +66,14 @@ impl Renewals {
         }
         schedule.due.insert((at, id), lease.clone());
         if schedule.task.as_ref().is_none_or(AbortHandle::is_finished) {
-            schedule.task = background::spawn(self.clock, run(Arc::clone(self)));
+            schedule.task = background::spawn(self.clock, run_renewal_task(Arc::clone(self)));
         } else if schedule.wakes_at.is_none_or(|wakes_at| at < wakes_at) {
             schedule.wakes_at = Some(at);
             self.changed.notify_one();
         }
     }
 
-    pub(crate) fn forget(&self, lease: &Lease) {
+    pub(crate) fn unschedule(&self, lease: &Lease) {
         let mut schedule = self.schedule.lock();
         if let Some(at) = lease.inner.state.lock().scheduled_at.take() {
             schedule.due.remove(&(at, lease.inner.id));
@@ -81,7 +81,7 @@ impl Renewals {
     }
 
     /// Returns leases that are valid, at most `most`.
-    pub(crate) fn leases(&self, most: usize) -> Vec<Lease> {
+    pub(crate) fn valid_leases(&self, most: usize) -> Vec<Lease> {
         let now = self.clock.now();
         self.schedule
             .lock()
@@ -115,13 +115,13 @@ impl Renewals {
     ///
     /// The task keeps a planned wake-up although its lease has ended. Otherwise each of many short
     /// leases would find the task without a plan, and wake it.
-    fn pause(&self) -> Option<Duration> {
+    fn plan_sleep(&self) -> Option<Duration> {
         let now = self.clock.now();
         let mut schedule = self.schedule.lock();
         let due = schedule.due.first_key_value().map(|((at, _), _)| *at);
         let planned = schedule.wakes_at.filter(|at| *at > now);
         let next = due.or(planned).map(|at| at.since(now));
-        let pause = next.map(|next| next.clamp(RENEWAL_BATCH_WINDOW, RECHECK));
+        let pause = next.map(|next| next.clamp(RENEWAL_BATCH_WINDOW, CLOCK_CHECK_INTERVAL));
         schedule.wakes_at = pause.map(|pause| now.after(pause));
         pause
     }
@@ -131,45 +131,47 @@ impl Lease {
     /// Returns when the task should check this lease next; `None` once it is over.
     fn next_due(&self) -> Option<Moment> {
         let state = self.inner.state.lock();
-        let gaps = self.inner.grant.gaps.as_ref();
-        let check_at = state.renew_at.and(gaps.and_then(|gaps| gaps.due()));
+        let missing_nodes = self.inner.grant.missing_nodes.as_ref();
+        let check_at = state
+            .renew_at
+            .and(missing_nodes.and_then(|missing_nodes| missing_nodes.next_check_at()));
         let sooner = [state.renew_at, check_at].into_iter().flatten();
-        let due = sooner.fold(state.end(), Moment::min);
+        let due = sooner.fold(state.ends_at(), Moment::min);
         state.loss.is_none().then_some(due)
     }
 }
 
-async fn run(renewals: Arc<Renewals>) {
+async fn run_renewal_task(renewals: Arc<Renewals>) {
     let mut rounds = FuturesUnordered::new();
-    let mut open = OpenRounds::default();
+    let mut in_flight = RenewalsInFlight::default();
     // A heal restores a lock key on the nodes that have lost it. Keep heals out of `rounds`, whose
     // size is limited. A heal waits for every node, so with one silent node the heals would fill
     // `rounds` and hold up the renewals.
     let mut heals = FuturesUnordered::new();
     let mut checks = FuturesUnordered::new();
     loop {
-        while rounds.len() < RENEWALS
+        while rounds.len() < MAX_CONCURRENT_RENEWALS
             && let Some(lease) = renewals.take_due()
         {
-            // Skip a lease that is over. `loss` also ends the lease if its deadline has just
+            // Skip a lease that is over. `loss_reason` also ends the lease if its deadline has just
             // passed.
-            if lease.loss().is_some() {
+            if lease.loss_reason().is_some() {
                 continue;
             }
-            lease.check_gaps();
-            let limit = lease.begin_renewal();
+            lease.renew_early_for_missing_nodes();
+            let limit = lease.start_renewal_if_due();
             renewals.schedule(&lease);
             if let Some(limit) = limit
-                && open.begin(&lease, renewals.clock.now())
+                && in_flight.try_start(&lease, renewals.clock.now())
             {
                 rounds.push(async move { (lease.renew(limit).await, lease) });
             }
         }
-        let pause = renewals.pause();
+        let pause = renewals.plan_sleep();
         tokio::select! {
             biased;
             Some((extended, lease)) = rounds.next() => {
-                open.end(&lease);
+                in_flight.finish(&lease);
                 renewals.schedule(&lease);
                 if let Some(round) = extended {
                     heals.push(async move { lease.heal(&round).await });
@@ -178,8 +180,8 @@ async fn run(renewals: Arc<Renewals>) {
             Some(()) = heals.next() => {}
             Some(()) = checks.next() => {}
             () = renewals.moves.notified() => {
-                let leases = stream::iter(renewals.leases(usize::MAX));
-                checks.push(leases.for_each_concurrent(RENEWALS, Lease::check_after_move));
+                let leases = stream::iter(renewals.valid_leases(usize::MAX));
+                checks.push(leases.for_each_concurrent(MAX_CONCURRENT_RENEWALS, Lease::check_after_primary_change));
             }
             () = renewals.changed.notified() => {}
             () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}

@@ -12,18 +12,18 @@ use tokio::time::sleep;
 
 use super::Lease;
 use crate::node::{KeyState, Reply, Request};
-use crate::round::Until;
-use crate::round::nodes::CONNECTING;
+use crate::round::WaitUntil;
+use crate::round::nodes::CONNECT_GRACE_PERIOD;
 
 /// How often to check whether another client has left a node.
-const RIVAL_POLL: Duration = Duration::from_millis(20);
+const RIVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A heal can lose against the attempt of another client, so it is retried. But a full node rejects
 /// every heal.
 const MAX_HEALS: usize = 3;
 
 /// What a key on one node needs. The more urgent need is the greater one.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Need {
+enum KeyAction {
     /// The key lasts long enough, or holds something that outlasts every lease.
     Nothing,
     /// Another client's attempt has the key, and releases it or lets it expire.
@@ -35,7 +35,7 @@ enum Need {
 impl Lease {
     /// Whether the keys must stay for longer than the restart guard protects them.
     pub(crate) fn outlasts_restart_guard(&self) -> bool {
-        self.left_to_keep() > self.inner.nodes.limits.max_ttl
+        self.remaining_min_hold() > self.inner.nodes.limits.max_ttl
     }
 
     /// Waits until every reachable node keeps the keys for the time of `hold_at_least`, at most
@@ -54,13 +54,13 @@ impl Lease {
 
     async fn heal_all_nodes(&self) {
         let ttl = self.inner.state.lock().ttl;
-        let limit = self.inner.nodes.limits.round(ttl);
+        let limit = self.inner.nodes.limits.round_timeout(ttl);
         let mut heals = 0;
         while heals < MAX_HEALS && self.outlasts_restart_guard() {
-            match self.greatest_need(limit).await {
-                Need::Nothing => return,
-                Need::Wait => sleep(RIVAL_POLL).await,
-                Need::Heal => {
+            match self.most_urgent_action(limit).await {
+                KeyAction::Nothing => return,
+                KeyAction::Wait => sleep(RIVAL_POLL_INTERVAL).await,
+                KeyAction::Heal => {
                     // Renew first, because restoring the key on a node is safe only after a quorum
                     // has confirmed the lease.
                     if let Some(renewed) = self.renew(limit).await {
@@ -73,32 +73,34 @@ impl Lease {
     }
 
     /// Inspects the keys on all nodes that respond within `limit`.
-    async fn greatest_need(&self, limit: Duration) -> Need {
+    async fn most_urgent_action(&self, limit: Duration) -> KeyAction {
         let nodes = &self.inner.nodes;
         let keys = Arc::clone(self.claim().keys());
         let inspect = Request::Inspect { keys };
-        let round = nodes.ask(|_| Some(inspect.clone()));
-        let verdict = nodes.wait(&round, Until::Complete, limit, CONNECTING).await;
-        let replies = verdict.responses.iter().flatten().flatten();
+        let round = nodes.start_round(|_| Some(inspect.clone()));
+        let snapshot = nodes
+            .wait(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
+            .await;
+        let replies = snapshot.responses.iter().flatten().flatten();
         let keys = replies.flat_map(|reply| match reply {
             Reply::Keys(keys) => keys.as_slice(),
             _ => &[],
         });
-        keys.map(|key| self.need(key))
+        keys.map(|key| self.action_for(key))
             .max()
-            .unwrap_or(Need::Nothing)
+            .unwrap_or(KeyAction::Nothing)
     }
 
-    fn need(&self, key: &KeyState) -> Need {
+    fn action_for(&self, key: &KeyState) -> KeyAction {
         let KeyState::Held { value, remaining } = key else {
-            return Need::Heal;
+            return KeyAction::Heal;
         };
         if remaining.is_none_or(|left| left > self.inner.nodes.limits.max_ttl) {
-            Need::Nothing
+            KeyAction::Nothing
         } else if value == self.claim().value().as_bytes() {
-            Need::Heal
+            KeyAction::Heal
         } else {
-            Need::Wait
+            KeyAction::Wait
         }
     }
 }

@@ -3,11 +3,11 @@
 use std::slice;
 use std::sync::Arc;
 
-use super::attempt::{Acquisition, Plan};
+use super::attempt::{Acquisition, AttemptPlan};
 use super::guard::Guard;
-use super::terms::{Patience, Terms};
-use super::trying::{Tried, retry_ties};
-use super::waiting::wait_for_one;
+use super::settings::{RequestSettings, RetryPolicy};
+use super::trying::{FailedChoice, retry_ties};
+use super::waiting::wait_for_any_choice;
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::protocol::resource::Resource;
@@ -18,18 +18,26 @@ pub(super) async fn acquire(
     shared: &Arc<Shared>,
     resource: &Resource,
     label: &str,
-    terms: &Terms,
+    settings: &RequestSettings,
     start: Moment,
 ) -> Result<Guard, LockError> {
     let keys = resource.keys(&shared.prefix)?;
-    let choice = Acquisition::new(shared, label, &keys, terms);
-    match terms.patience {
-        Patience::Once => choice.once(Plan::ONCE).await.map_err(|it| it.error),
-        Patience::Try => match choice.once(Plan::ONCE).await {
+    let choice = Acquisition::new(shared, label, &keys, settings);
+    match settings.retry_policy {
+        RetryPolicy::Never => choice
+            .attempt_without_queueing(AttemptPlan::WITHOUT_WAITING)
+            .await
+            .map_err(|failure| failure.error),
+        RetryPolicy::TiesOnly => match choice
+            .attempt_without_queueing(AttemptPlan::WITHOUT_WAITING)
+            .await
+        {
             Ok(guard) => Ok(guard),
             // Box the retries, so that they do not enlarge the future of every request.
-            Err(failure) => Box::pin(retry_ties(vec![Tried { choice, failure }])).await,
+            Err(failure) => Box::pin(retry_ties(vec![FailedChoice { choice, failure }])).await,
         },
-        Patience::Wait(wait) => wait_for_one(slice::from_ref(&choice), label, start, wait).await,
+        RetryPolicy::Wait(wait) => {
+            wait_for_any_choice(slice::from_ref(&choice), label, start, wait).await
+        }
     }
 }

@@ -7,22 +7,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::guard::Guard;
-use super::outcome::label_of;
-use super::terms::Terms;
+use super::outcome::outcome_label;
+use super::settings::RequestSettings;
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::failpoint::planted;
-use crate::lease::{Gaps, Grant, Holders, Lease};
+use crate::lease::{ClaimHolders, Grant, Lease, MissingNodes};
 use crate::metrics;
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
 use crate::protocol::limits::{Access, LockOptions, TtlProblem};
-use crate::protocol::quorum::{Outcome, on_quorum};
+use crate::protocol::quorum::{Outcome, value_on_quorum};
 use crate::protocol::resource::{Claim, SHARED, is_from_this_crate};
-use crate::queue::{Keys, Rejection};
-use crate::round::nodes::CONNECTING;
+use crate::queue::{Keys, RetryHints};
+use crate::round::nodes::CONNECT_GRACE_PERIOD;
 use crate::round::tie::Tie;
-use crate::round::{Round, Until, Verdict};
+use crate::round::{Round, RoundSnapshot, WaitUntil};
 use crate::shared::Shared;
 
 /// What the attempts of a request ask for.
@@ -38,67 +38,67 @@ pub(super) struct Acquisition<'a> {
 
 /// How one attempt differs from the others of its request.
 #[derive(Clone, Copy)]
-pub(super) struct Plan {
+pub(super) struct AttemptPlan {
     /// How many fencing tokens to reserve.
     pub(super) tokens: u32,
     /// The rest of the caller's time, if that has an end.
-    pub(super) left: Option<Duration>,
+    pub(super) time_left: Option<Duration>,
     /// How much longer the round may take while connections come up.
-    connecting: Duration,
+    max_connect_time: Duration,
     /// Whether other processes want the lock.
     pub(super) is_contended: bool,
     /// Whether the caller does not wait, and so gets the error of this attempt unless it is a tie.
-    pub(super) is_only: bool,
+    pub(super) is_non_waiting: bool,
 }
 
-impl Plan {
+impl AttemptPlan {
     /// The first attempt of a request that does not wait.
-    pub(super) const ONCE: Self = Self {
+    pub(super) const WITHOUT_WAITING: Self = Self {
         tokens: 1,
-        left: None,
-        connecting: CONNECTING,
+        time_left: None,
+        max_connect_time: CONNECT_GRACE_PERIOD,
         is_contended: false,
-        is_only: true,
+        is_non_waiting: true,
     };
 
     /// A retry of such a request. A quorum has just responded, so it gives no time to connect.
-    pub(super) const AFTER_TIE: Self = Self {
-        connecting: Duration::ZERO,
-        ..Self::ONCE
+    pub(super) const RETRY_AFTER_TIE: Self = Self {
+        max_connect_time: Duration::ZERO,
+        ..Self::WITHOUT_WAITING
     };
 
     /// Returns an attempt of a waiting task. It reserves tokens if its lease can be handed to the
     /// tasks behind it.
-    pub(super) fn of_waiter(
+    pub(super) fn for_waiter(
         options: LockOptions,
         has_followers: bool,
         is_contended: bool,
-        left: Option<Duration>,
+        time_left: Option<Duration>,
     ) -> Self {
         let can_hand_over = options.access == Access::Exclusive && !options.has_own_owner;
         Self {
             tokens: TokenRange::size(has_followers && can_hand_over),
-            left,
-            connecting: left.unwrap_or(CONNECTING),
+            time_left,
+            max_connect_time: time_left.unwrap_or(CONNECT_GRACE_PERIOD),
             is_contended,
-            is_only: false,
+            is_non_waiting: false,
         }
     }
 
     /// Returns how much longer a round for a lease of `ttl` may take while connections come up.
-    fn extra(self, ttl: Duration) -> Duration {
-        self.connecting.min(ttl)
+    fn connect_grace_period(self, ttl: Duration) -> Duration {
+        self.max_connect_time.min(ttl)
     }
 }
 
 /// Why an attempt failed.
-pub(super) struct Failure {
+pub(super) struct AttemptFailure {
     pub(super) error: LockError,
-    pub(super) rejection: Rejection,
+    pub(super) retry_hints: RetryHints,
     /// Whether no retry can succeed, because settings are wrong.
-    pub(super) is_hopeless: bool,
+    pub(super) is_permanent: bool,
     /// Whether readers have a lock that is asked for exclusively.
-    pub(super) by_readers: bool,
+    pub(super) is_blocked_by_readers: bool,
 }
 
 /// One attempt. If it is dropped before it has won, it sends a release to every node that may hold
@@ -111,30 +111,30 @@ struct Attempt<'a> {
     has_won: bool,
 }
 
-impl Failure {
-    fn hopeless(error: LockError) -> Self {
+impl AttemptFailure {
+    fn permanent(error: LockError) -> Self {
         Self {
             error,
-            rejection: Rejection::default(),
-            is_hopeless: true,
-            by_readers: false,
+            retry_hints: RetryHints::default(),
+            is_permanent: true,
+            is_blocked_by_readers: false,
         }
     }
 
-    fn new(error: LockError, verdict: &Verdict, tie: Option<Tie>) -> Self {
-        let holders = || verdict.held().map(|(holder, _)| holder);
-        let rejection = Rejection {
+    fn new(error: LockError, snapshot: &RoundSnapshot, tie: Option<Tie>) -> Self {
+        let holders = || snapshot.holders().map(|(holder, _)| holder);
+        let retry_hints = RetryHints {
             free_in: error.retry_after().filter(|_| error.is_contended()),
             tie,
-            expects_notice: on_quorum(holders(), verdict.responses.len())
+            expects_notice: value_on_quorum(holders(), snapshot.responses.len())
                 .is_some_and(is_from_this_crate),
             holder: holders().next().map(<[u8]>::to_vec),
         };
         Self {
             error,
-            rejection,
-            is_hopeless: verdict.is_hopeless(),
-            by_readers: holders().any(|holder| holder == SHARED.as_bytes()),
+            retry_hints,
+            is_permanent: snapshot.is_permanent_failure(),
+            is_blocked_by_readers: holders().any(|holder| holder == SHARED.as_bytes()),
         }
     }
 }
@@ -144,27 +144,30 @@ impl<'a> Acquisition<'a> {
         shared: &'a Arc<Shared>,
         name: &'a str,
         keys: &'a Keys,
-        terms: &'a Terms,
+        settings: &'a RequestSettings,
     ) -> Self {
         Self {
             shared,
             name,
             keys,
-            options: terms.options,
-            owner: terms.owner.as_deref(),
+            options: settings.options,
+            owner: settings.owner.as_deref(),
         }
     }
 
     /// Makes an attempt for a request that does not wait, and so has no place in the queue.
-    pub(super) async fn once(&self, plan: Plan) -> Result<Guard, Failure> {
+    pub(super) async fn attempt_without_queueing(
+        &self,
+        plan: AttemptPlan,
+    ) -> Result<Guard, AttemptFailure> {
         let guard = self.attempt(plan).await?;
-        self.shared.queue.hold(&guard);
+        self.shared.queue.record_holder(&guard);
         Ok(guard)
     }
 
     /// Tries once.
-    pub(super) async fn attempt(&self, plan: Plan) -> Result<Guard, Failure> {
-        let _permit = self.shared.permit(plan.left).await;
+    pub(super) async fn attempt(&self, plan: AttemptPlan) -> Result<Guard, AttemptFailure> {
+        let _permit = self.shared.acquire_attempt_permit(plan.time_left).await;
         let outcome = if readers::can_share_claim(self.options) {
             // Box the reader's path, so that it does not enlarge the future of every request.
             Box::pin(self.attempt_as_reader(plan)).await
@@ -173,12 +176,12 @@ impl<'a> Acquisition<'a> {
         };
         let label = outcome
             .as_ref()
-            .map_or_else(|failure| label_of(&failure.error), |_| "won");
-        metrics::count("redlock_attempts_total", Some(("outcome", label)), 1);
+            .map_or_else(|failure| outcome_label(&failure.error), |_| "won");
+        metrics::increment_counter("redlock_attempts_total", Some(("outcome", label)), 1);
         outcome
     }
 
-    async fn attempt_new_claim(&self, plan: Plan) -> Result<Guard, Failure> {
+    async fn attempt_new_claim(&self, plan: AttemptPlan) -> Result<Guard, AttemptFailure> {
         let Self {
             shared,
             keys,
@@ -188,9 +191,9 @@ impl<'a> Acquisition<'a> {
         // Read the clock before sending anything. The lease counts from this moment, so it ends
         // before the keys expire on the nodes.
         let start = shared.nodes.clock.now();
-        let claim = shared.claim(keys, options.access, self.owner);
-        let proposal = shared.proposal(keys, options.floor, plan.tokens);
-        let round = shared.nodes.ask(|_| {
+        let claim = shared.new_claim(keys, options.access, self.owner);
+        let proposal = shared.propose_token(keys, options.floor, plan.tokens);
+        let round = shared.nodes.start_round(|_| {
             Some(Request::Acquire {
                 claim: Arc::clone(&claim),
                 ttl: options.ttl,
@@ -211,59 +214,64 @@ impl<'a> Acquisition<'a> {
 }
 
 impl Attempt<'_> {
-    async fn finish(&mut self, plan: Plan) -> Result<Lease, Failure> {
+    async fn finish(&mut self, plan: AttemptPlan) -> Result<Lease, AttemptFailure> {
         let Acquisition {
             shared, options, ..
         } = self.acquisition;
         let nodes = &shared.nodes;
         let ttl = options.ttl;
-        let limit = nodes.limits.round(ttl);
-        let extra = plan.extra(ttl);
-        let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
+        let limit = nodes.limits.round_timeout(ttl);
+        let extra = plan.connect_grace_period(ttl);
+        let mut snapshot = nodes
+            .wait(&self.round, WaitUntil::Decided, limit, extra)
+            .await;
         let (claim, start) = (&self.claim, self.start);
-        let tie =
-            |verdict: &Verdict| Tie::of(claim, nodes.clock.now().since(start), verdict, nodes);
-        let may_last = verdict.lasting() > 0 || verdict.has_some_data();
+        let tie = |snapshot: &RoundSnapshot| {
+            Tie::detect(claim, nodes.clock.now().since(start), snapshot, nodes)
+        };
+        let may_be_permanent =
+            snapshot.permanent_failure_count() > 0 || snapshot.has_data_on_minority();
         // If the caller gets no retry, detect a mixed defeat: neither the rejections alone nor the
         // node failures alone rule out a quorum. Of three nodes, for example, one has rejected the
         // attempt and one has failed. The third response then decides between the errors
         // "contended" and "unavailable", so we wait for it below.
-        let is_mixed = !verdict.tally.refuted() && !verdict.tally.crippled();
+        let is_mixed_loss =
+            !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
         // What looks like a tie is unclear too, because the missing responses may show a holder.
-        let is_unclear = || plan.is_only && (is_mixed || tie(&verdict).is_some());
-        if verdict.tally.outcome() == Outcome::Lost && (may_last || is_unclear()) {
+        let is_unclear = || plan.is_non_waiting && (is_mixed_loss || tie(&snapshot).is_some());
+        if snapshot.tally.outcome() == Outcome::Lost && (may_be_permanent || is_unclear()) {
             // Wait for the remaining nodes before choosing the error, because only all responses
             // show whether a retry can succeed.
-            verdict = nodes
-                .wait(&self.round, Until::Complete, limit, Duration::ZERO)
+            snapshot = nodes
+                .wait(&self.round, WaitUntil::Complete, limit, Duration::ZERO)
                 .await;
         }
-        metrics::time_since("redlock_round_seconds", nodes.clock, self.start);
-        for (vote, number) in verdict.tally.votes() {
-            metrics::count("redlock_votes_total", Some(("vote", vote)), number);
+        metrics::record_time_since("redlock_round_seconds", nodes.clock, self.start);
+        for (vote, number) in snapshot.tally.counts_by_vote() {
+            metrics::increment_counter("redlock_votes_total", Some(("vote", vote)), number);
         }
         if planted("validity-from-reply") {
             self.start = nodes.clock.now();
         }
-        let failed = |error| Failure::new(error, &verdict, tie(&verdict));
-        if verdict.tally.outcome() != Outcome::Won || verdict.has_duplicates() {
-            if let Some(error) = self.one_cluster_twice(&verdict) {
-                return Err(Failure::hopeless(error));
+        let failed = |error| AttemptFailure::new(error, &snapshot, tie(&snapshot));
+        if snapshot.tally.outcome() != Outcome::Won || snapshot.has_duplicate_nodes() {
+            if let Some(error) = self.detect_duplicate_cluster(&snapshot) {
+                return Err(AttemptFailure::permanent(error));
             }
-            return Err(failed(self.explain(&verdict)));
+            return Err(failed(self.explain_failure(&snapshot)));
         }
-        let Some(settlement) = Settlement::of(verdict.tokens()) else {
-            return Err(failed(self.explain(&verdict)));
+        let Some(settlement) = Settlement::of(snapshot.granted_tokens()) else {
+            return Err(failed(self.explain_failure(&snapshot)));
         };
         let top = settlement.token;
         // Box the next two steps, which are rare, so that they do not enlarge the future of every
         // attempt.
         if settlement.needs_write_back(nodes.quorum()) {
-            let writing = Box::pin(self.write_back(&verdict, top, extra));
+            let writing = Box::pin(self.write_back_token(&snapshot, top, extra));
             writing.await.map_err(failed)?;
         }
         if options.at_least > ttl {
-            Box::pin(self.prolong(top)).await.map_err(failed)?;
+            Box::pin(self.prolong_keys(top)).await.map_err(failed)?;
         }
         let now = nodes.clock.now();
         let elapsed = now.since(self.start);
@@ -274,7 +282,7 @@ impl Attempt<'_> {
             }));
         };
         self.has_won = true;
-        shared.remember(self.claim.keys(), top);
+        shared.remember_token(self.claim.keys(), top);
         let token = top.below(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
         let range = TokenRange::new(top, now, plan.is_contended);
@@ -287,23 +295,23 @@ impl Attempt<'_> {
             token,
             range,
             was_contended: plan.is_contended,
-            holders: Holders::first(options.access, range),
-            gaps: Gaps::of(&self.round, &verdict, now),
+            holders: ClaimHolders::for_new_claim(options.access, range),
+            missing_nodes: MissingNodes::from_round(&self.round, &snapshot, now),
         };
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
     /// Writes back the largest granted `token`, because fewer than a quorum granted exactly this
     /// one. Only nodes that still hold the claim count.
-    async fn write_back(
+    async fn write_back_token(
         &self,
-        verdict: &Verdict,
+        snapshot: &RoundSnapshot,
         token: FencingToken,
         extra: Duration,
     ) -> Result<(), LockError> {
         let nodes = &self.acquisition.shared.nodes;
         tracing::debug!(%token, "nodes granted different tokens; writing back");
-        let round = nodes.ask(|node| match &verdict.responses[node] {
+        let round = nodes.start_round(|node| match &snapshot.responses[node] {
             Some(Ok(Reply::Granted { .. })) => Some(Request::Raise {
                 claim: Arc::clone(&self.claim),
                 token,
@@ -313,20 +321,20 @@ impl Attempt<'_> {
             // that node could confirm our token although it is not the largest.
             _ => None,
         });
-        let limit = nodes.limits.round(self.acquisition.options.ttl);
+        let limit = nodes.limits.round_timeout(self.acquisition.options.ttl);
         let extra = extra
-            .min(CONNECTING)
+            .min(CONNECT_GRACE_PERIOD)
             .saturating_sub(nodes.clock.now().since(self.start));
-        let recorded = nodes.wait(&round, Until::Decided, limit, extra).await;
+        let recorded = nodes.wait(&round, WaitUntil::Decided, limit, extra).await;
         match recorded.tally.outcome() {
             Outcome::Won => Ok(()),
-            _ => Err(self.unavailable(&recorded)),
+            _ => Err(self.unavailable_error(&recorded)),
         }
     }
 
     /// Makes a quorum keep the keys for the time of `hold_at_least`, which outlasts the ttl. The
     /// acquire does not ask for it, because a client that loses and dies would leave such keys.
-    async fn prolong(&self, token: FencingToken) -> Result<(), LockError> {
+    async fn prolong_keys(&self, token: FencingToken) -> Result<(), LockError> {
         let nodes = &self.acquisition.shared.nodes;
         let LockOptions { ttl, at_least, .. } = self.acquisition.options;
         let request = Request::Extend {
@@ -334,12 +342,12 @@ impl Attempt<'_> {
             ttl: self.start.after(at_least).since(nodes.clock.now()),
             token,
         };
-        let round = nodes.ask(|_| Some(request.clone()));
-        let limit = nodes.limits.round(ttl);
-        let verdict = nodes.wait(&round, Until::Decided, limit, ttl).await;
-        match verdict.tally.outcome() {
+        let round = nodes.start_round(|_| Some(request.clone()));
+        let limit = nodes.limits.round_timeout(ttl);
+        let snapshot = nodes.wait(&round, WaitUntil::Decided, limit, ttl).await;
+        match snapshot.tally.outcome() {
             Outcome::Won => Ok(()),
-            _ => Err(self.unavailable(&verdict)),
+            _ => Err(self.unavailable_error(&snapshot)),
         }
     }
 }
@@ -353,11 +361,11 @@ impl Drop for Attempt<'_> {
                 // Do not notify waiters, because this attempt never held the lock.
                 notify: false,
                 keep: Duration::ZERO,
-                // Retry the release for as long as the keys can live. `prolong` may have made them
-                // outlast `max_ttl`.
+                // Retry the release for as long as the keys can live. `prolong_keys` may have made
+                // them outlast `max_ttl`.
                 ttl: nodes.limits.max_ttl.max(self.acquisition.options.at_least),
             };
-            nodes.undo(&self.round, &release);
+            nodes.undo_acquire(&self.round, &release);
         }
     }
 }

@@ -5,7 +5,12 @@ use crate::error::{Cause, LockError};
 use crate::shared::Shared;
 
 /// Returns the error of a request that has waited since `start`.
-pub(super) fn timed_out(shared: &Shared, label: &str, start: Moment, last: LockError) -> LockError {
+pub(super) fn timeout_error(
+    shared: &Shared,
+    label: &str,
+    start: Moment,
+    last: LockError,
+) -> LockError {
     LockError::TimedOut {
         resource: label.to_owned(),
         waited: shared.nodes.clock.now().since(start),
@@ -14,7 +19,7 @@ pub(super) fn timed_out(shared: &Shared, label: &str, start: Moment, last: LockE
 }
 
 /// Whether the key of the name is no lease, so that the name will not become free.
-pub(super) fn holds_data(error: &LockError) -> bool {
+pub(super) fn is_caused_by_data_key(error: &LockError) -> bool {
     match error {
         LockError::Unavailable { nodes, .. } => {
             nodes.iter().any(|node| node.cause == Cause::WrongType)
@@ -26,7 +31,7 @@ pub(super) fn holds_data(error: &LockError) -> bool {
 
 /// Chooses among the errors of all names: a failure of the nodes, else a name that no client has
 /// won, else the lease that ends first. Names that hold data come last.
-pub(super) fn most_telling(errors: Vec<LockError>) -> LockError {
+pub(super) fn most_relevant_error(errors: Vec<LockError>) -> LockError {
     let rank = |error: &LockError| {
         let lease = match error {
             LockError::Contended {
@@ -36,7 +41,7 @@ pub(super) fn most_telling(errors: Vec<LockError>) -> LockError {
             } => Some((holder.is_some(), *retry_after)),
             _ => None,
         };
-        (holds_data(error), lease)
+        (is_caused_by_data_key(error), lease)
     };
     let first = errors.into_iter().min_by_key(rank);
     first.expect("a request has at least one name")

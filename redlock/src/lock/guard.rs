@@ -13,7 +13,7 @@ use crate::background;
 use crate::error::{LossReason, ReleaseError};
 use crate::lease::Lease;
 use crate::metrics;
-use crate::round::{Round, Until};
+use crate::round::{Round, WaitUntil};
 use crate::shared::Shared;
 
 /// A held lock. The lease is renewed for as long as you keep the guard, and released when you drop
@@ -56,9 +56,9 @@ pub struct Guard {
 }
 
 /// How a guard ends its lease.
-enum Ending {
+enum ReleaseMode {
     /// The keys stay for the rest of `hold_at_least`.
-    Usual,
+    Normal,
     /// The same, and the channel gets a message when the release is decided. It closes if no
     /// release is sent.
     Awaited(mpsc::Sender<()>),
@@ -135,7 +135,7 @@ impl Guard {
             // End the lease without waiting, because without the background thread there is no
             // connection to wait for.
             Err(_) => self
-                .end(Ending::Usual)
+                .end_lease(ReleaseMode::Normal)
                 .map(drop)
                 .map_err(ReleaseError::Expired),
         }
@@ -145,28 +145,30 @@ impl Guard {
     /// not started.
     #[doc(hidden)]
     pub fn abandon(mut self) {
-        let _ = self.end(Ending::Abandoned);
+        let _ = self.end_lease(ReleaseMode::Abandoned);
     }
 
     async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
         if self.lease.outlasts_restart_guard() {
-            let limit = self.shared.nodes.timeout();
+            let limit = self.shared.nodes.slowest_node_timeout();
             // Box this rare case, so that it does not enlarge the future of every release.
             let _ = timeout(limit, Box::pin(self.lease.spread())).await;
         }
         let verifying = self.lease.verify_before_leaving();
-        let releasing = self.end(Ending::Usual).map_err(ReleaseError::Expired)?;
+        let releasing = self
+            .end_lease(ReleaseMode::Normal)
+            .map_err(ReleaseError::Expired)?;
         let Some(round) = releasing.or(verifying) else {
             return Ok(());
         };
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.node_timeout;
         nodes
-            .reach(&round, Until::Explained, limit, Duration::ZERO)
+            .wait_adaptively(&round, WaitUntil::DecidedWithCause, limit, Duration::ZERO)
             .await;
         // Report a loss if too many nodes no longer had the key. The lease was then gone before its
         // deadline.
-        if round.is_refuted() {
+        if round.too_many_rejected() {
             Err(ReleaseError::Expired(LossReason::Quorum))
         } else {
             Ok(())
@@ -175,33 +177,34 @@ impl Guard {
 
     /// Ends the lease. Hands it to the next waiting task if possible. Otherwise sends its release
     /// to every node, and returns this round. The error is why the lease was over before.
-    fn end(&mut self, ending: Ending) -> Result<Option<Arc<Round>>, LossReason> {
+    fn end_lease(&mut self, mode: ReleaseMode) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;
         let now = shared.nodes.clock.now();
         let released = lease.release(now);
-        if !lease.was_last() {
+        let was_last_holder = lease.leave_claim();
+        if !was_last_holder {
             return released.map(|()| None);
         }
-        let left = lease.left_to_keep();
+        let left = lease.remaining_min_hold();
         let can_follow = released.is_ok() && left.is_zero();
         let Some(release) = shared.queue.hand_over(lease, can_follow, now) else {
-            metrics::count("redlock_handovers_total", None, 1);
+            metrics::increment_counter("redlock_handovers_total", None, 1);
             return Ok(None);
         };
-        let keep = match ending {
-            Ending::Usual | Ending::Awaited(_) => left,
-            Ending::Abandoned => Duration::ZERO,
+        let keep = match mode {
+            ReleaseMode::Normal | ReleaseMode::Awaited(_) => left,
+            ReleaseMode::Abandoned => Duration::ZERO,
         };
         let queue = Arc::clone(&shared.queue);
         let keys = Arc::clone(lease.claim().keys());
         let on_decided = Box::new(move |listeners| {
-            queue.released(&keys, release, listeners);
-            if let Ending::Awaited(decided) = ending {
+            queue.on_release_decided(&keys, release, listeners);
+            if let ReleaseMode::Awaited(decided) = mode {
                 let _ = decided.send(());
             }
         });
-        let round = shared.release(lease.claim(), keep, left - keep, on_decided);
+        let round = shared.send_release(lease.claim(), keep, left - keep, on_decided);
         released.map(|()| Some(round))
     }
 }
@@ -224,10 +227,10 @@ impl Drop for Guard {
             // Wait on a channel instead of `block_on`, which panics if the guard is in a
             // `thread_local!` and its thread is ending.
             let (decided, decision) = mpsc::channel();
-            let _ = self.end(Ending::Awaited(decided));
-            let _ = decision.recv_timeout(self.shared.nodes.timeout());
+            let _ = self.end_lease(ReleaseMode::Awaited(decided));
+            let _ = decision.recv_timeout(self.shared.nodes.slowest_node_timeout());
         } else {
-            let _ = self.end(Ending::Usual);
+            let _ = self.end_lease(ReleaseMode::Normal);
         }
     }
 }

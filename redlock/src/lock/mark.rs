@@ -11,20 +11,20 @@ use crate::queue::Keys;
 use crate::shared::Shared;
 
 /// How long a mark lasts. A waiting writer asks about once a second, and then sets it anew.
-const LENGTH: Duration = Duration::from_secs(2);
+const WRITER_MARK_TTL: Duration = Duration::from_secs(2);
 
 /// While the mark is on a quorum of nodes, new readers wait. It is removed when the writer has the
 /// lock or gives up.
-pub(super) struct Mark<'a> {
+pub(super) struct WriterMark<'a> {
     shared: &'a Arc<Shared>,
     claim: Arc<Claim>,
 }
 
-impl<'a> Mark<'a> {
+impl<'a> WriterMark<'a> {
     pub(super) fn new(shared: &'a Arc<Shared>, keys: &Keys) -> Self {
         Self {
             shared,
-            claim: shared.claim(&marks(keys), Access::Exclusive, None),
+            claim: shared.new_claim(&marks(keys), Access::Exclusive, None),
         }
     }
 
@@ -34,20 +34,20 @@ impl<'a> Mark<'a> {
         if planted("writers-leave-no-mark") {
             return;
         }
-        for request in Request::refresh_mark(&self.claim, LENGTH) {
-            self.shared.nodes.ask(|_| Some(request.clone()));
+        for request in Request::refresh_mark(&self.claim, WRITER_MARK_TTL) {
+            self.shared.nodes.start_round(|_| Some(request.clone()));
         }
     }
 }
 
-impl Drop for Mark<'_> {
+impl Drop for WriterMark<'_> {
     fn drop(&mut self) {
         let release = || Request::Release {
             claim: Arc::clone(&self.claim),
             notify: false,
             keep: Duration::ZERO,
-            ttl: LENGTH,
+            ttl: WRITER_MARK_TTL,
         };
-        self.shared.nodes.ask(|_| Some(release()));
+        self.shared.nodes.start_round(|_| Some(release()));
     }
 }

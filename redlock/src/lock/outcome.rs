@@ -7,33 +7,33 @@ use crate::error::LockError;
 use crate::metrics;
 
 /// Reports one request when it is dropped. Without a result, the request was cancelled.
-pub(super) struct Report {
+pub(super) struct RequestRecorder {
     span: Span,
     label: &'static str,
 }
 
-impl Report {
+impl RequestRecorder {
     pub(super) fn new(span: Span) -> Self {
         let label = "cancelled";
         Self { span, label }
     }
 
     pub(super) fn finish(mut self, result: &Result<Guard, LockError>) {
-        self.label = result.as_ref().map_or_else(label_of, |_| "acquired");
+        self.label = result.as_ref().map_or_else(outcome_label, |_| "acquired");
     }
 }
 
-impl Drop for Report {
+impl Drop for RequestRecorder {
     fn drop(&mut self) {
-        metrics::count("redlock_requests_total", Some(("outcome", self.label)), 1);
+        metrics::increment_counter("redlock_requests_total", Some(("outcome", self.label)), 1);
         tracing::debug!(parent: &self.span, outcome = self.label, "request ended");
     }
 }
 
 /// Returns the outcome of a request or an attempt that has failed with `error`.
-pub(super) fn label_of(error: &LockError) -> &'static str {
+pub(super) fn outcome_label(error: &LockError) -> &'static str {
     match error {
-        LockError::TimedOut { last, .. } => label_of(last),
+        LockError::TimedOut { last, .. } => outcome_label(last),
         LockError::Contended { .. } => "contended",
         LockError::Unavailable { .. } => "unavailable",
         _ => "invalid",

@@ -5,52 +5,60 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::attempt::{Acquisition, Failure, Plan};
-use super::errors::most_telling;
+use super::attempt::{Acquisition, AttemptFailure, AttemptPlan};
+use super::errors::most_relevant_error;
 use super::guard::Guard;
 use crate::error::LockError;
 use crate::failpoint::planted;
 
 /// The most retries of one request.
-const RETRIES: u32 = 4;
+const MAX_TIE_RETRIES: u32 = 4;
 /// How long they may take together. The first attempts do not count, because a node that is slow
 /// to connect could use up all of this time.
-const RETRY_TIME: Duration = Duration::from_secs(2);
+const TIE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A choice, and why its last attempt failed.
-pub(super) struct Tried<'a> {
+pub(super) struct FailedChoice<'a> {
     pub(super) choice: Acquisition<'a>,
-    pub(super) failure: Failure,
+    pub(super) failure: AttemptFailure,
 }
 
 /// Retries the choices that ended in a tie, one after another. `tried` must not be empty.
-pub(super) async fn retry_ties(mut tried: Vec<Tried<'_>>) -> Result<Guard, LockError> {
+pub(super) async fn retry_ties(mut tried: Vec<FailedChoice<'_>>) -> Result<Guard, LockError> {
     if !planted("ties-not-retried")
-        && let Ok(Some(guard)) = timeout(RETRY_TIME, retry(&mut tried)).await
+        && let Ok(Some(guard)) = timeout(TIE_RETRY_TIMEOUT, run_tie_retries(&mut tried)).await
     {
         return Ok(guard);
     }
-    Err(error_of(tried))
+    Err(error_to_report(tried))
 }
 
-async fn retry(tried: &mut [Tried<'_>]) -> Option<Guard> {
-    for earlier_ties in 0..RETRIES {
-        let (tie, Tried { choice, failure }) = tried
+async fn run_tie_retries(tried: &mut [FailedChoice<'_>]) -> Option<Guard> {
+    for earlier_ties in 0..MAX_TIE_RETRIES {
+        let (tie, FailedChoice { choice, failure }) = tried
             .iter_mut()
-            .find_map(|it| Some((it.failure.rejection.tie.take()?, it)))?;
+            .find_map(|failed| Some((failed.failure.retry_hints.tie.take()?, failed)))?;
         let pause = tie.pause(earlier_ties, &choice.shared.nodes.rng);
         tracing::debug!(?pause, "retrying after a tie");
         sleep(pause).await;
-        *failure = match choice.once(Plan::AFTER_TIE).await {
+        *failure = match choice
+            .attempt_without_queueing(AttemptPlan::RETRY_AFTER_TIE)
+            .await
+        {
             Ok(guard) => return Some(guard),
             Err(failure) => failure,
         };
-        choice.compare_ties(failure, &tie);
+        choice.compare_with_earlier_tie(failure, &tie);
     }
     None
 }
 
 /// Returns the error of a request that has `tried` its choices in vain.
-pub(super) fn error_of(tried: Vec<Tried<'_>>) -> LockError {
-    most_telling(tried.into_iter().map(|it| it.failure.error).collect())
+pub(super) fn error_to_report(tried: Vec<FailedChoice<'_>>) -> LockError {
+    most_relevant_error(
+        tried
+            .into_iter()
+            .map(|failed| failed.failure.error)
+            .collect(),
+    )
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attempt::{Acquisition, Failure, Plan};
-use super::errors::{most_telling, timed_out};
+use super::attempt::{Acquisition, AttemptFailure, AttemptPlan};
+use super::errors::{most_relevant_error, timeout_error};
 use super::guard::Guard;
-use super::mark::Mark;
+use super::mark::WriterMark;
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
@@ -19,7 +19,7 @@ use crate::shared::Shared;
 
 /// Acquires one of `choices` within `wait` from `start`. There is at least one, and all have the
 /// same options. `label` stands for them in errors.
-pub(super) async fn wait_for_one(
+pub(super) async fn wait_for_any_choice(
     choices: &[Acquisition<'_>],
     label: &str,
     start: Moment,
@@ -28,18 +28,18 @@ pub(super) async fn wait_for_one(
     let Acquisition {
         shared, options, ..
     } = choices[0];
-    let mut failed_start = None;
+    let mut failed_fast_path = None;
     if let [choice] = choices
         && options.access == Access::Exclusive
-        && let Some(head_start) = shared.queue.head_start(choice.keys, start)
+        && let Some(fast_path) = shared.queue.start_fast_path(choice.keys, start)
     {
-        let plan = Plan::of_waiter(options, false, head_start.is_contended, wait);
+        let plan = AttemptPlan::for_waiter(options, false, fast_path.is_contended, wait);
         match choice.attempt(plan).await {
             Ok(guard) => {
-                head_start.won(&guard);
+                fast_path.record_win(&guard);
                 return Ok(guard);
             }
-            Err(failure) => failed_start = Some(Box::new((head_start, failure))),
+            Err(failure) => failed_fast_path = Some(Box::new((fast_path, failure))),
         }
     }
     // Box the waiting path, so that it does not enlarge the future of a request whose lock is free.
@@ -54,10 +54,10 @@ pub(super) async fn wait_for_one(
             tickets: Tickets::new(&shared.queue, keys, options, until),
             last_error: None,
         };
-        if let Some(failed_start) = failed_start {
-            let (head_start, failure) = *failed_start;
-            task.tickets.follow(head_start);
-            task.failed(0, failure)?;
+        if let Some(failed_fast_path) = failed_fast_path {
+            let (fast_path, failure) = *failed_fast_path;
+            task.tickets.continue_after_fast_path(fast_path);
+            task.record_failure(0, failure)?;
         }
         task.run(label, start).await
     })
@@ -69,7 +69,7 @@ struct WaitingTask<'a> {
     shared: &'a Arc<Shared>,
     choices: &'a [Acquisition<'a>],
     /// The marks that keep new readers out, by the number of their choice.
-    marks: BTreeMap<usize, Mark<'a>>,
+    marks: BTreeMap<usize, WriterMark<'a>>,
     /// The ties in which the last attempts ended, by the number of their choice.
     ties: BTreeMap<usize, Tie>,
     tickets: Tickets<'a>,
@@ -79,71 +79,81 @@ struct WaitingTask<'a> {
 impl WaitingTask<'_> {
     /// Tries a choice whenever it is this task's turn, until it gets one or no retry can succeed.
     async fn run(&mut self, label: &str, start: Moment) -> Result<Guard, LockError> {
-        while let Some((number, turn)) = self.tickets.turn().await {
+        while let Some((number, turn)) = self.tickets.next_turn().await {
             let choice = self.choices[number];
             let plan = match turn {
                 Turn::Ask {
                     has_followers,
                     is_contended,
-                } => Plan::of_waiter(
+                } => AttemptPlan::for_waiter(
                     choice.options,
                     has_followers,
                     is_contended,
-                    self.tickets.left(),
+                    self.tickets.time_left(),
                 ),
-                Turn::Take(lease) => match take_over(&choice, lease).await {
-                    Some(guard) => return Ok(self.won(number, guard)),
+                Turn::Take(lease) => match take_over_lease(&choice, lease).await {
+                    Some(guard) => return Ok(self.record_win(number, guard)),
                     None => continue,
                 },
             };
             match choice.attempt(plan).await {
-                Ok(guard) => return Ok(self.won(number, guard)),
-                Err(failure) => self.failed(number, failure)?,
+                Ok(guard) => return Ok(self.record_win(number, guard)),
+                Err(failure) => self.record_failure(number, failure)?,
             }
         }
-        Err(timed_out(self.shared, label, start, self.obstacle()))
+        Err(timeout_error(
+            self.shared,
+            label,
+            start,
+            self.timeout_cause(),
+        ))
     }
 
     /// Notes a failed attempt for the choice with this number. Returns its error if no retry can
     /// succeed.
-    fn failed(&mut self, number: usize, mut failure: Failure) -> Result<(), LockError> {
-        let earlier = match &failure.rejection.tie {
+    fn record_failure(
+        &mut self,
+        number: usize,
+        mut failure: AttemptFailure,
+    ) -> Result<(), LockError> {
+        let earlier = match &failure.retry_hints.tie {
             Some(tie) => self.ties.insert(number, tie.clone()),
             None => self.ties.remove(&number),
         };
         if let Some(earlier) = earlier {
-            self.choices[number].compare_ties(&mut failure, &earlier);
+            self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
         }
         tracing::debug!(error = %failure.error, "attempt failed");
-        if failure.by_readers {
-            let new = || Mark::new(self.shared, self.choices[number].keys);
+        if failure.is_blocked_by_readers {
+            let new = || WriterMark::new(self.shared, self.choices[number].keys);
             self.marks.entry(number).or_insert_with(new).set();
         }
         self.tickets
-            .failed(number, &failure.error, failure.rejection);
-        if failure.is_hopeless {
+            .record_failure(number, &failure.error, failure.retry_hints);
+        if failure.is_permanent {
             return Err(failure.error);
         }
         if let LockError::Unavailable { nodes, .. } = &failure.error {
-            self.shared.log_quarantine(nodes);
+            self.shared.log_restart_guard_wait(nodes);
         }
         self.last_error = Some(failure.error);
         Ok(())
     }
 
-    fn won(&mut self, number: usize, guard: Guard) -> Guard {
-        self.tickets.won(number, &guard);
+    fn record_win(&mut self, number: usize, guard: Guard) -> Guard {
+        self.tickets.record_win(number, &guard);
         guard
     }
 
     /// Returns why the task has got nothing.
-    fn obstacle(&mut self) -> LockError {
+    fn timeout_cause(&mut self) -> LockError {
         if let ([_only], Some(last)) = (self.choices, self.last_error.take()) {
             return last;
         }
         let choices = self.choices.iter().enumerate();
-        let errors = choices.map(|(number, choice)| self.tickets.obstacle(number, choice.name));
-        most_telling(errors.collect())
+        let errors =
+            choices.map(|(number, choice)| self.tickets.timeout_cause(number, choice.name));
+        most_relevant_error(errors.collect())
     }
 }
 
@@ -161,7 +171,7 @@ impl Drop for WaitingTask<'_> {
 }
 
 /// Returns the guard of a `lease` that was handed over. `None` if too little of it is left.
-async fn take_over(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard> {
+async fn take_over_lease(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard> {
     let guard = Guard::new(choice.shared, lease);
     let ttl = choice.options.ttl;
     // Extend the lease if half of its ttl or less is left, so that the new holder has time for its
@@ -169,7 +179,7 @@ async fn take_over(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard> {
     if guard.validity() <= ttl / 2 && guard.extend(ttl).await.is_err() {
         return None;
     }
-    guard.taken();
+    guard.mark_taken();
     tracing::debug!(token = %guard.fence(), "handed over");
     Some(guard)
 }

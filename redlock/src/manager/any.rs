@@ -1,7 +1,7 @@
 //! Locks any one of several names: a semaphore that is sound over independent nodes.
 
 use super::Redlock;
-use crate::lock::{LockRequest, Patience, Wanted};
+use crate::lock::{LockRequest, RequestedNames, RetryPolicy};
 
 impl Redlock {
     /// Requests a lock on any one of `names`, waiting until one is free. This works like a
@@ -28,7 +28,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        self.request(any(names), Patience::Wait(self.shared.wait))
+        self.request(any_of_names(names), RetryPolicy::Wait(self.shared.wait))
     }
 
     /// Requests a lock like [`lock_any`](Self::lock_any), but without waiting. It tries each name
@@ -45,11 +45,11 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        self.request(any(names), Patience::Try)
+        self.request(any_of_names(names), RetryPolicy::TiesOnly)
     }
 }
 
-fn any(names: impl IntoIterator<Item = impl AsRef<str>>) -> Wanted {
+fn any_of_names(names: impl IntoIterator<Item = impl AsRef<str>>) -> RequestedNames {
     let names = names.into_iter().map(|name| name.as_ref().to_owned());
-    Wanted::Any(names.collect())
+    RequestedNames::Any(names.collect())
 }

@@ -10,19 +10,21 @@ use crate::manager::Redlock;
 use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
 use crate::protocol::limits::Limits;
-use crate::protocol::resource::{MAX_NAME, default_owner, invalid_owner, reserved, shorten};
+use crate::protocol::resource::{
+    MAX_NAME_BYTES, default_owner, format_owner_if_invalid, reserved_key_error, shorten,
+};
 use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
 /// The default `wait`: at least this long, and so much longer than a restarted node does not vote.
-const LEAST_WAIT: Duration = Duration::from_secs(15);
-const AFTER_QUARANTINE: Duration = Duration::from_secs(5);
+const MIN_DEFAULT_WAIT: Duration = Duration::from_secs(15);
+const WAIT_AFTER_RESTART_GUARD: Duration = Duration::from_secs(5);
 
 /// Longer times are cut to this one, because neither Redis nor this process can add them to a
 /// clock.
-const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+const MAX_DURATION_SETTING: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// Configures a [`Redlock`]. You do not need a runtime to build one, and it does not connect to the
 /// nodes until you first use it.
@@ -158,7 +160,7 @@ impl Builder {
     /// By default, the timeout adapts to each node: it is three times the node's latest response
     /// time, but at least 50 ms and at most 1 s. A timeout that you set here stays fixed.
     pub fn node_timeout(mut self, timeout: Duration) -> Self {
-        self.limits.node_timeout = timeout.min(CENTURY);
+        self.limits.node_timeout = timeout.min(MAX_DURATION_SETTING);
         self.limits.longest_node_timeout = self.limits.node_timeout;
         self
     }
@@ -182,7 +184,7 @@ impl Builder {
     /// the counter lives for 24 hours. [`Redlock::preflight`] tells you which nodes this applies
     /// to.
     pub fn remember_tokens(mut self, time: Duration) -> Self {
-        self.limits.remember = Some(time.min(CENTURY));
+        self.limits.remember = Some(time.min(MAX_DURATION_SETTING));
         self
     }
 
@@ -255,13 +257,13 @@ impl Builder {
         }
         check_prefix(&self.key_prefix)?;
         let owner = self.owner.unwrap_or_else(default_owner);
-        if let Some(owner) = invalid_owner(&owner) {
+        if let Some(owner) = format_owner_if_invalid(&owner) {
             return Err(ConfigError::InvalidOwner { owner });
         }
-        let quarantine = limits.quarantine(guard, Duration::ZERO).unwrap_or_default();
-        let wait = self
-            .wait
-            .unwrap_or_else(|| Some(LEAST_WAIT.max(quarantine.saturating_add(AFTER_QUARANTINE))));
+        let guard_period = limits.quarantine(guard, Duration::ZERO).unwrap_or_default();
+        let wait = self.wait.unwrap_or_else(|| {
+            Some(MIN_DEFAULT_WAIT.max(guard_period.saturating_add(WAIT_AFTER_RESTART_GUARD)))
+        });
         let is_simulated = nodes.iter().any(|node| node.is_simulated());
         let (clock, rng) = match self.seed {
             Some(seed) => (
@@ -307,7 +309,7 @@ impl Limits {
             drift_factor: factor,
             ..
         } = self;
-        let allowed = self.long_counter_life();
+        let allowed = self.long_counter_ttl();
         if !(0.0..=0.5).contains(&factor) {
             return Err(ConfigError::InvalidDriftFactor { factor });
         }
@@ -320,7 +322,7 @@ impl Limits {
         if max_ttl > allowed {
             return Err(ConfigError::MaxTtlTooLong { max_ttl, allowed });
         }
-        self.check(ttl)
+        self.check_ttl(ttl)
             .map_err(|problem| ConfigError::InvalidTtl { ttl, problem })
     }
 }
@@ -353,11 +355,11 @@ fn check_prefix(prefix: &str) -> Result<(), ConfigError> {
             reason,
         })
     };
-    if prefix.len() > MAX_NAME {
+    if prefix.len() > MAX_NAME_BYTES {
         return reject(format!(
-            "{} bytes long, at most {MAX_NAME} are allowed",
+            "{} bytes long, at most {MAX_NAME_BYTES} are allowed",
             prefix.len()
         ));
     }
-    reserved(prefix).map_or(Ok(()), reject)
+    reserved_key_error(prefix).map_or(Ok(()), reject)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Redlock;
 use crate::node::{Reply, Request};
-use crate::round::Until;
+use crate::round::WaitUntil;
 
 #[doc(hidden)]
 impl Redlock {
@@ -13,14 +13,14 @@ impl Redlock {
     pub async fn eviction_warnings(&self, limit: Duration) -> Vec<String> {
         let nodes = &self.shared.nodes;
         let max_ttl = Some(nodes.limits.max_ttl);
-        let round = nodes.ask(|_| Some(Request::Info { max_ttl }));
-        let verdict = nodes
-            .wait(&round, Until::Complete, limit, Duration::ZERO)
+        let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
+        let snapshot = nodes
+            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
         let warning = |(node, reply)| match reply {
             Ok(Reply::Info(Some(info))) => Some(format!("{node}: {}", info.eviction_problem()?)),
             _ => None,
         };
-        verdict.replies(nodes).filter_map(warning).collect()
+        snapshot.replies(nodes).filter_map(warning).collect()
     }
 }

@@ -8,10 +8,10 @@ use super::Redlock;
 use crate::background::with_timers;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
-use crate::protocol::quorum::{on_quorum, quorum};
-use crate::protocol::resource::{Resource, SHARED, holder, owner_of};
-use crate::round::nodes::{CONNECTING, Nodes};
-use crate::round::{Until, Verdict};
+use crate::protocol::quorum::{quorum, value_on_quorum};
+use crate::protocol::resource::{Resource, SHARED, holder_id, owner_of};
+use crate::round::nodes::{CONNECT_GRACE_PERIOD, Nodes};
+use crate::round::{RoundSnapshot, WaitUntil};
 
 /// The state of a resource on every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,10 +72,13 @@ impl Inspection {
     }
 
     /// Reads the replies to [`Request::Inspect`].
-    pub(super) fn of(verdict: Verdict, nodes: &Nodes) -> Self {
+    pub(super) fn from_snapshot(snapshot: RoundSnapshot, nodes: &Nodes) -> Self {
         let inspect = |(node, reply): (&str, _)| {
             let state = match reply {
-                Ok(Reply::Keys(keys)) => keys.into_iter().find_map(held).unwrap_or(NodeState::Free),
+                Ok(Reply::Keys(keys)) => keys
+                    .into_iter()
+                    .find_map(held_state)
+                    .unwrap_or(NodeState::Free),
                 Ok(other) => NodeState::Error(NodeFailure::unexpected(node, &other)),
                 Err(failure) => NodeState::Error(failure),
             };
@@ -85,7 +88,7 @@ impl Inspection {
             }
         };
         Self {
-            nodes: verdict.replies(nodes).map(inspect).collect(),
+            nodes: snapshot.replies(nodes).map(inspect).collect(),
         }
     }
 }
@@ -96,7 +99,7 @@ impl Inspection {
     /// Returns the value that is on a quorum of nodes.
     pub fn value(&self) -> Option<&[u8]> {
         let values = self.nodes.iter().filter_map(|node| node.state.value());
-        on_quorum(values, self.nodes.len())
+        value_on_quorum(values, self.nodes.len())
     }
 
     /// Returns the nodes that failed.
@@ -130,7 +133,7 @@ impl NodeState {
     /// whoever the readers are.
     pub fn value(&self) -> Option<&[u8]> {
         match self {
-            Self::Held { value, .. } => Some(holder(value)),
+            Self::Held { value, .. } => Some(holder_id(value)),
             Self::Free | Self::Error(_) => None,
         }
     }
@@ -148,7 +151,7 @@ impl NodeState {
             Self::Held {
                 value,
                 remaining: Some(remaining),
-            } if holder(value) == SHARED.as_bytes() => readers(value, *remaining),
+            } if holder_id(value) == SHARED.as_bytes() => parse_reader_owners(value, *remaining),
             _ => Vec::new(),
         }
     }
@@ -188,26 +191,26 @@ impl Redlock {
                 };
             }
         };
-        let round = nodes.ask(|_| {
+        let round = nodes.start_round(|_| {
             Some(Request::Inspect {
                 keys: Arc::clone(&keys),
             })
         });
-        let verdict = with_timers(nodes.wait(
+        let snapshot = with_timers(nodes.wait(
             &round,
-            Until::Complete,
+            WaitUntil::Complete,
             nodes.limits.node_timeout,
-            CONNECTING,
+            CONNECT_GRACE_PERIOD,
         ))
         .await;
-        Inspection::of(verdict, nodes)
+        Inspection::from_snapshot(snapshot, nodes)
     }
 }
 
 /// Returns the owners in the `value` of a shared lock whose key has this time `remaining`. After
 /// its first line, the value has two lines for each reader: its own value, and how many
 /// milliseconds before the key it ends.
-fn readers(value: &[u8], remaining: Duration) -> Vec<String> {
+fn parse_reader_owners(value: &[u8], remaining: Duration) -> Vec<String> {
     let lines: Vec<_> = value.split(|byte| *byte == b'\n').skip(1).collect();
     let owner = |reader: &[&[u8]]| {
         let early = str::from_utf8(reader[1]).ok()?.parse().ok()?;
@@ -216,7 +219,7 @@ fn readers(value: &[u8], remaining: Duration) -> Vec<String> {
     lines.chunks_exact(2).filter_map(owner).collect()
 }
 
-fn held(key: KeyState) -> Option<NodeState> {
+fn held_state(key: KeyState) -> Option<NodeState> {
     match key {
         KeyState::Free => None,
         KeyState::Held { value, remaining } => Some(NodeState::Held { value, remaining }),

@@ -10,12 +10,12 @@ use super::Redlock;
 use super::lock_state::LockState;
 use crate::background::with_timers;
 use crate::error::{ListError, NodeFailure};
-use crate::protocol::resource::{MAX_NAME, shorten};
-use crate::round::nodes::{CONNECTING, Nodes};
+use crate::protocol::resource::{MAX_NAME_BYTES, shorten};
+use crate::round::nodes::{CONNECT_GRACE_PERIOD, Nodes};
 
 /// How many locks are read at a time. They travel in one call, which takes a node less than a
 /// millisecond.
-const AT_ONCE: usize = 128;
+const MAX_LOCKS_PER_READ: usize = 128;
 
 /// The locks that [`Redlock::list`] found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,13 +72,14 @@ impl Redlock {
     ///
     /// This method is cancel safe. It only reads, and dropping the future ends the scans.
     pub async fn list(&self, prefix: &str) -> Result<Listing, ListError> {
-        if prefix.len() > MAX_NAME {
+        if prefix.len() > MAX_NAME_BYTES {
             let prefix = shorten(prefix);
             return Err(ListError::InvalidPrefix { prefix });
         }
         let nodes = &self.shared.nodes;
         let key_prefix = &self.shared.prefix;
-        let (keys, failures) = with_timers(scan(nodes, &format!("{key_prefix}{prefix}"))).await;
+        let (keys, failures) =
+            with_timers(scan_lock_keys(nodes, &format!("{key_prefix}{prefix}"))).await;
         if nodes.len() - failures.len() < nodes.quorum() {
             return Err(ListError::Unavailable { nodes: failures });
         }
@@ -86,8 +87,9 @@ impl Redlock {
             failures,
             ..Listing::default()
         };
-        for keys in keys.chunks(AT_ONCE) {
-            let states = with_timers(join_all(keys.iter().map(|key| read(nodes, key)))).await;
+        for keys in keys.chunks(MAX_LOCKS_PER_READ) {
+            let states =
+                with_timers(join_all(keys.iter().map(|key| read_lock_state(nodes, key)))).await;
             for (key, state) in keys.iter().zip(states) {
                 listing.add(key.strip_prefix(key_prefix).unwrap_or(key), state);
             }
@@ -112,7 +114,7 @@ impl Listing {
 }
 
 /// Returns the sorted lock keys with `prefix` that any node has, and the nodes that failed.
-async fn scan(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
+async fn scan_lock_keys(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
     let mut keys = BTreeSet::new();
     let mut failures = Vec::new();
     for (node, found) in nodes.names().zip(nodes.held_keys(prefix).await) {
@@ -125,6 +127,6 @@ async fn scan(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
 }
 
 /// Reads one key in a request of its own, because a cluster rejects keys of different slots.
-async fn read(nodes: &Nodes, key: &str) -> LockState {
-    LockState::read(nodes, &Arc::from([key.to_owned()]), CONNECTING).await
+async fn read_lock_state(nodes: &Nodes, key: &str) -> LockState {
+    LockState::read(nodes, &Arc::from([key.to_owned()]), CONNECT_GRACE_PERIOD).await
 }

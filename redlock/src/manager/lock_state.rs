@@ -8,8 +8,8 @@ use super::inspect::{Inspection, NodeInspection, NodeState};
 use crate::error::{Cause, NodeError, NodeFailure, join_failures};
 use crate::node::Request;
 use crate::protocol::quorum::{Outcome, quorum};
-use crate::protocol::resource::{holder, holder_in_words, owner_of};
-use crate::round::Until;
+use crate::protocol::resource::{holder_id, holder_in_words, owner_of};
+use crate::round::WaitUntil;
 use crate::round::nodes::Nodes;
 
 /// The state of a lock, as [`Redlock::watch`](crate::Redlock::watch) reports it.
@@ -37,7 +37,7 @@ pub enum LockState {
 }
 
 /// A lock key on one node.
-struct Entry<'a> {
+struct HeldKey<'a> {
     holder: &'a [u8],
     remaining: Duration,
 }
@@ -55,14 +55,18 @@ impl LockState {
     /// needs. Waits up to `connecting` longer while connections come up.
     pub(super) async fn read(nodes: &Nodes, keys: &Arc<[String]>, connecting: Duration) -> Self {
         let keys = || Arc::clone(keys);
-        let round = nodes.ask(|_| Some(Request::Inspect { keys: keys() }));
+        let round = nodes.start_round(|_| Some(Request::Inspect { keys: keys() }));
         let limit = nodes.limits.node_timeout;
-        let verdict = nodes.wait(&round, Until::Decided, limit, connecting).await;
-        let has_timed_out = verdict.tally.outcome() == Outcome::Pending;
-        match Inspection::of(verdict, nodes).state() {
+        let snapshot = nodes
+            .wait(&round, WaitUntil::Decided, limit, connecting)
+            .await;
+        let has_timed_out = snapshot.tally.outcome() == Outcome::Pending;
+        match Inspection::from_snapshot(snapshot, nodes).state() {
             Self::Unknown { .. } if !has_timed_out => {
-                let verdict = nodes.wait(&round, Until::Complete, limit, connecting).await;
-                Inspection::of(verdict, nodes).state()
+                let snapshot = nodes
+                    .wait(&round, WaitUntil::Complete, limit, connecting)
+                    .await;
+                Inspection::from_snapshot(snapshot, nodes).state()
             }
             state => state,
         }
@@ -84,7 +88,7 @@ impl Inspection {
         let mut entries = Vec::new();
         let mut failures = Vec::new();
         for node in &self.nodes {
-            match Entry::of(node) {
+            match HeldKey::from_inspection(node) {
                 Ok(entry) => entries.extend(entry),
                 Err(failure) => failures.push(failure),
             }
@@ -110,9 +114,9 @@ impl Inspection {
     }
 }
 
-impl<'a> Entry<'a> {
+impl<'a> HeldKey<'a> {
     /// Returns the lease on `node`, if it has one.
-    fn of(node: &'a NodeInspection) -> Result<Option<Self>, NodeFailure> {
+    fn from_inspection(node: &'a NodeInspection) -> Result<Option<Self>, NodeFailure> {
         match &node.state {
             NodeState::Free => Ok(None),
             NodeState::Error(failure) => Err(failure.clone()),
@@ -120,7 +124,7 @@ impl<'a> Entry<'a> {
                 value,
                 remaining: Some(remaining),
             } => Ok(Some(Self {
-                holder: holder(value),
+                holder: holder_id(value),
                 remaining: *remaining,
             })),
             // Report a key that never expires as a failure, without its value, because it may be an

@@ -6,19 +6,19 @@ mod twins;
 use std::fmt;
 use std::time::Duration;
 
-use self::trial::{Report, Trial, TrialResult};
+use self::trial::{InfoResult, TrialLock, TrialResult};
 use super::Redlock;
 use super::votes::Votes;
 use crate::background::with_timers;
-use crate::error::{Cause, FailureKind, NodeFailure, join_reasons, shown};
+use crate::error::{Cause, FailureKind, NodeFailure, format_duration, join_reasons};
 use crate::node::{
     LEAST_DOWN_AFTER, LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED,
     WHOLE_CLUSTER, WarningKind,
 };
-use crate::round::Until;
-use crate::round::nodes::CONNECTING;
+use crate::round::WaitUntil;
+use crate::round::nodes::CONNECT_GRACE_PERIOD;
 
-const NO_NOTICES: &str = "the node sends no notices when a lock is released, so waiting clients \
+const NO_RELEASE_NOTICES_WARNING: &str = "the node sends no notices when a lock is released, so waiting clients \
     have to poll; notices need RESP3 and the permissions &redlock:released:* +publish +subscribe";
 
 /// The state of every node, with warnings.
@@ -88,14 +88,14 @@ impl Preflight {
         if !problems.is_empty() {
             parts.push(join_reasons(problems));
         }
-        parts.extend(even_number(self.nodes.len()));
+        parts.extend(even_node_count_warning(self.nodes.len()));
         parts.join("; ")
     }
 
     /// Counts the nodes that vote.
     #[doc(hidden)]
     pub fn votes(&self) -> Votes {
-        Votes::of(self.nodes.iter().map(|node| match &node.info {
+        Votes::from_causes(self.nodes.iter().map(|node| match &node.info {
             Ok(_) => node.ineligible.as_ref(),
             Err(failure) => Some(&failure.cause),
         }))
@@ -122,48 +122,60 @@ impl Redlock {
     /// ```
     pub async fn preflight(&self) -> Preflight {
         let nodes = &self.shared.nodes;
-        let reports = with_timers(self.reports()).await;
-        let outcomes = with_timers(Trial::run(&self.shared, &reports)).await;
+        let reports = with_timers(self.fetch_server_info()).await;
+        let outcomes = with_timers(TrialLock::run(&self.shared, &reports)).await;
         let mut preflight = Preflight {
             nodes: Vec::new(),
             warnings: Vec::new(),
         };
-        let handles = nodes.names().zip(nodes.rejections()).zip(nodes.statuses());
+        let handles = nodes
+            .names()
+            .zip(nodes.ineligibility_failures())
+            .zip(nodes.statuses());
         for ((report, outcome), ((node, rejection), status)) in
             reports.into_iter().zip(outcomes).zip(handles)
         {
-            let findings = Findings {
+            let findings = NodeFindings {
                 report,
                 outcome,
                 rejection,
                 status,
             };
-            let problems = self.problems(&findings);
+            let problems = self.list_problems(&findings);
             let named = problems.iter().map(|problem| format!("{node}: {problem}"));
             preflight.warnings.extend(named);
-            preflight.nodes.push(findings.into_state(node, problems));
+            preflight
+                .nodes
+                .push(findings.into_node_preflight(node, problems));
         }
-        preflight.warnings.extend(even_number(nodes.len()));
+        preflight
+            .warnings
+            .extend(even_node_count_warning(nodes.len()));
         preflight
     }
 
     /// Asks every node what it is.
-    async fn reports(&self) -> Vec<Report> {
+    async fn fetch_server_info(&self) -> Vec<InfoResult> {
         let nodes = &self.shared.nodes;
         let max_ttl = Some(nodes.limits.max_ttl);
-        let round = nodes.ask(|_| Some(Request::Info { max_ttl }));
+        let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
         // Wait longer than a lock request would, because the state of a slow node is useful too.
-        let limit = nodes.limits.node_timeout.saturating_add(CONNECTING);
-        let verdict = nodes.wait(&round, Until::Complete, limit, CONNECTING).await;
+        let limit = nodes
+            .limits
+            .node_timeout
+            .saturating_add(CONNECT_GRACE_PERIOD);
+        let snapshot = nodes
+            .wait(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
+            .await;
         let report = |(node, reply)| match reply {
             Ok(Reply::Info(info)) => Ok(info.map(|info| *info)),
             Ok(other) => Err(NodeFailure::unexpected(node, &other)),
             Err(failure) => Err(failure),
         };
-        verdict.replies(nodes).map(report).collect()
+        snapshot.replies(nodes).map(report).collect()
     }
 
-    fn problems(&self, findings: &Findings) -> Vec<String> {
+    fn list_problems(&self, findings: &NodeFindings) -> Vec<String> {
         let info = match &findings.report {
             Err(failure) => return vec![failure.reason()],
             Ok(info) => info.as_ref(),
@@ -179,14 +191,14 @@ impl Redlock {
             }
             TrialResult::Failed(failure)
                 if matches!(failure.cause, Cause::Refused | Cause::SameServer { .. })
-                    && !findings.is_explained() =>
+                    && !findings.is_trial_failure_explained() =>
             {
                 problems.push(format!("does not vote: {}", failure.reason()));
             }
             TrialResult::SomeShardsFail(failure) => {
                 problems.push(format!("some names cannot be locked: {}", failure.reason()));
             }
-            TrialResult::Failed(failure) if !findings.is_explained() => {
+            TrialResult::Failed(failure) if !findings.is_trial_failure_explained() => {
                 let detail = &failure.detail;
                 problems.push(format!(
                     "does not vote, because it rejects writes: {detail}"
@@ -195,13 +207,15 @@ impl Redlock {
             TrialResult::NameForbidden => problems.push(format!(
                 "the user may not use the key `{}:…`; set a key prefix that the user may use, or \
                  allow `~{}*`",
-                trial::name(&self.shared),
+                trial::trial_key_prefix(&self.shared),
                 self.shared.prefix,
             )),
             // A release normally publishes a notice that wakes waiting clients. Do not warn that
             // the notice is missing on a cluster, because no permission would enable it there.
             TrialResult::LockedWithoutNotice if findings.status.hides_restarts => {}
-            TrialResult::LockedWithoutNotice => problems.push(NO_NOTICES.to_owned()),
+            TrialResult::LockedWithoutNotice => {
+                problems.push(NO_RELEASE_NOTICES_WARNING.to_owned())
+            }
             TrialResult::Failed(_) | TrialResult::Locked | TrialResult::NotTried => {}
         }
         problems.extend(findings.status.is_unverified.then(|| UNVERIFIED.to_owned()));
@@ -223,24 +237,24 @@ impl Redlock {
 }
 
 /// What is known about one node.
-struct Findings {
-    report: Report,
+struct NodeFindings {
+    report: InfoResult,
     outcome: TrialResult,
     /// Why the handle rejects new locks by itself.
     rejection: Option<NodeFailure>,
     status: NodeStatus,
 }
 
-impl Findings {
+impl NodeFindings {
     /// Whether the rejection already says why the trial has failed. A quarantine does not: the node
     /// will still fail after it.
-    fn is_explained(&self) -> bool {
+    fn is_trial_failure_explained(&self) -> bool {
         let explains =
             |rejection: &NodeFailure| !matches!(rejection.cause, Cause::Quarantined { .. });
         self.rejection.as_ref().is_some_and(explains)
     }
 
-    fn into_state(self, node: &str, problems: Vec<String>) -> NodePreflight {
+    fn into_node_preflight(self, node: &str, problems: Vec<String>) -> NodePreflight {
         let restricts_names = matches!(self.outcome, TrialResult::NameForbidden);
         let failure = match self.outcome {
             TrialResult::Failed(failure) => Some(failure),
@@ -263,7 +277,7 @@ impl Findings {
 }
 
 /// Returns a warning if one node fewer than `nodes` would survive as many failures.
-fn even_number(nodes: usize) -> Option<String> {
+fn even_node_count_warning(nodes: usize) -> Option<String> {
     let fewer = nodes.checked_sub(1).filter(|_| nodes.is_multiple_of(2))?;
     Some(format!(
         "{nodes} nodes survive no more failures than {fewer} would: use an odd number"
@@ -355,7 +369,11 @@ impl fmt::Display for NodePreflight {
         match &self.ineligible {
             // The warning says whether the server has started or was promoted.
             Some(Cause::Quarantined { remaining }) => {
-                write!(f, "; does not vote for another {}", shown(*remaining))
+                write!(
+                    f,
+                    "; does not vote for another {}",
+                    format_duration(*remaining)
+                )
             }
             Some(cause) => write!(f, "; does not vote: {cause}"),
             None => Ok(()),

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::Redlock;
 use super::inspect::{NodeInspection, NodeState};
 use crate::error::{Cause, LockError};
-use crate::lock::{Patience, Wanted};
+use crate::lock::{RequestedNames, RetryPolicy};
 use crate::protocol::quorum::quorum;
 
 /// Whether each node votes on new locks.
@@ -33,7 +33,7 @@ enum Vote {
 }
 
 impl Vote {
-    fn of(ineligible: Option<&Cause>) -> Self {
+    fn from_cause(ineligible: Option<&Cause>) -> Self {
         match ineligible {
             None => Self::Now,
             Some(Cause::Quarantined { remaining }) => Self::After(*remaining),
@@ -44,8 +44,8 @@ impl Vote {
 
 impl Votes {
     /// Takes for each node the reason why it does not vote, if there is one.
-    pub(super) fn of<'a>(ineligible: impl Iterator<Item = Option<&'a Cause>>) -> Self {
-        let nodes = ineligible.map(Vote::of).collect();
+    pub(super) fn from_causes<'a>(ineligible: impl Iterator<Item = Option<&'a Cause>>) -> Self {
+        let nodes = ineligible.map(Vote::from_cause).collect();
         Self { nodes }
     }
 
@@ -101,7 +101,7 @@ impl Redlock {
     /// Returns the votes as the connections know them. Sends no request.
     pub fn votes(&self) -> Votes {
         let status = self.node_status();
-        Votes::of(status.iter().map(|(_, ineligible)| ineligible.as_ref()))
+        Votes::from_causes(status.iter().map(|(_, ineligible)| ineligible.as_ref()))
     }
 
     /// Returns the votes after inspecting and briefly locking `name`. `None` if the nodes do not
@@ -109,7 +109,7 @@ impl Redlock {
     pub async fn try_votes(&self, name: &str, limit: Duration) -> Option<Votes> {
         let mut votes = self.votes();
         // Do not retry a tie, which could outlast `limit`. Its responses show the votes too.
-        let request = self.request(Wanted::All(name.into()), Patience::Once);
+        let request = self.request(RequestedNames::All(name.into()), RetryPolicy::Never);
         let (inspection, lock) =
             tokio::join!(timeout(limit, self.inspect(name)), timeout(limit, request));
         let error = lock.ok()?.err();
@@ -120,12 +120,15 @@ impl Redlock {
             let quorum = votes.quorum();
             votes.nodes.fill(Vote::Silent);
             votes.nodes[..quorum].fill(Vote::Now);
-            return error.as_ref().is_none_or(has_holder).then_some(votes);
+            return error
+                .as_ref()
+                .is_none_or(has_holder_on_quorum)
+                .then_some(votes);
         };
         for (vote, node) in votes.nodes.iter_mut().zip(&inspection.nodes) {
             if matches!(node.state, NodeState::Error(_)) {
                 *vote = Vote::Silent;
-            } else if *vote == Vote::Now && has_rejected(node, error.as_ref()) {
+            } else if *vote == Vote::Now && has_rejected_lock(node, error.as_ref()) {
                 *vote = Vote::Rejects;
             }
         }
@@ -142,11 +145,11 @@ impl Redlock {
 }
 
 /// Whether another client has the lock on a quorum of nodes, which shows that they vote.
-fn has_holder(error: &LockError) -> bool {
+fn has_holder_on_quorum(error: &LockError) -> bool {
     matches!(error, LockError::Contended { holder, .. } if holder.is_some())
 }
 
-fn has_rejected(node: &NodeInspection, error: Option<&LockError>) -> bool {
+fn has_rejected_lock(node: &NodeInspection, error: Option<&LockError>) -> bool {
     let Some(LockError::Unavailable { nodes, .. }) = error else {
         return false;
     };

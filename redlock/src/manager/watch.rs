@@ -17,11 +17,11 @@ use super::lock_state::LockState;
 use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::protocol::resource::Resource;
-use crate::round::nodes::CONNECTING;
+use crate::round::nodes::CONNECT_GRACE_PERIOD;
 use crate::shared::Shared;
 
 /// The pause between two looks. With a node timeout of half a second, a change shows within one.
-const INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A stream of a lock's states, returned by [`Redlock::watch`]. It never ends, and only queries the
 /// nodes while you poll it.
@@ -53,7 +53,7 @@ impl Redlock {
     pub fn watch(&self, resource: impl Into<Resource>) -> Watch {
         let shared = Arc::clone(&self.shared);
         let states = match resource.into().keys(&shared.prefix) {
-            Ok(keys) => changes(shared, keys).boxed(),
+            Ok(keys) => state_changes(shared, keys).boxed(),
             Err(invalid) => {
                 let detail = LockError::from(invalid).to_string();
                 let error = NodeError::unsent(Cause::InvalidResource, detail);
@@ -81,10 +81,10 @@ impl Watch {
     }
 }
 
-fn changes(shared: Arc<Shared>, keys: Arc<[String]>) -> impl Stream<Item = LockState> + Send {
+fn state_changes(shared: Arc<Shared>, keys: Arc<[String]>) -> impl Stream<Item = LockState> + Send {
     stream::unfold((shared, keys, None), |(shared, keys, last)| async move {
         let state = match last {
-            None => LockState::read(&shared.nodes, &keys, CONNECTING).await,
+            None => LockState::read(&shared.nodes, &keys, CONNECT_GRACE_PERIOD).await,
             Some(last) => next_change(&shared, &keys, &last).await,
         };
         Some((state.clone(), (shared, keys, Some(state))))
@@ -93,7 +93,7 @@ fn changes(shared: Arc<Shared>, keys: Arc<[String]>) -> impl Stream<Item = LockS
 
 async fn next_change(shared: &Shared, keys: &Arc<[String]>, last: &LockState) -> LockState {
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let state = LockState::read(&shared.nodes, keys, Duration::ZERO).await;
         if discriminant(&state) != discriminant(last) || state.owner() != last.owner() {
             return state;

@@ -1,89 +1,89 @@
 //! The description of each metric, for the recorder and for the table in docs/reference.md.
 
-struct Metric {
+struct MetricDescription {
     name: &'static str,
-    kind: Kind,
+    kind: MetricKind,
     #[cfg_attr(not(test), expect(dead_code, reason = "only the table shows labels"))]
     labels: &'static str,
     help: &'static str,
 }
 
 #[derive(Debug)]
-enum Kind {
+enum MetricKind {
     Counter,
     Histogram,
 }
 
-const METRICS: &[Metric] = &[
-    Metric {
+const METRICS: &[MetricDescription] = &[
+    MetricDescription {
         name: "redlock_requests_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `acquired`, `contended`, `unavailable`, `invalid`, `cancelled`",
         help: "finished lock requests, each counted once; `cancelled` means that the future was dropped",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_attempts_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `won`, `contended`, `unavailable`, `invalid`",
         help: "acquisition rounds that the caller did not cancel",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_votes_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`vote`: `yes`, `no`, `failed`, `silent`",
         help: "how the nodes had responded when an acquisition round was decided",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_round_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "",
         help: "time from a round's first byte to its decision",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_wait_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "",
         help: "time from requesting a lock to holding it",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_held_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "",
         help: "time from when a lease became valid until it was released, handed over or lost",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_validity_left_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "",
         help: "time left on a lease when it was released",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_command_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "`node`",
         help: "time from sending a node a command to reading its response",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_handovers_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "",
         help: "leases handed over between tasks in this process",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_renewals_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `extended`, `failed`, `lost`",
         help: "lease renewals and extensions",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_heals_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "",
         help: "leases restored on nodes that had lost them",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_lost_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`reason`: `deadline`, `quorum`, `max_hold`",
         help: "leases that ended before they were released",
     },
@@ -93,8 +93,8 @@ const METRICS: &[Metric] = &[
 pub(super) fn describe() {
     for metric in METRICS {
         match metric.kind {
-            Kind::Counter => metrics::describe_counter!(metric.name, metric.help),
-            Kind::Histogram => metrics::describe_histogram!(metric.name, metric.help),
+            MetricKind::Counter => metrics::describe_counter!(metric.name, metric.help),
+            MetricKind::Histogram => metrics::describe_histogram!(metric.name, metric.help),
         }
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Alternative {
 }
 
 /// Returns `names` with their keys, in the same order.
-pub(crate) fn alternatives(
+pub(crate) fn validate_alternatives(
     names: &[String],
     prefix: &str,
 ) -> Result<Vec<Alternative>, InvalidName> {

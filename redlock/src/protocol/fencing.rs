@@ -153,15 +153,15 @@ impl Settlement {
 /// How many tokens a lock reserves while other tasks of its process wait: enough that few
 /// hand-overs need the nodes. Not more, because proposals follow the time of day in microseconds,
 /// and tokens must not run ahead of it.
-const RANGE: u32 = 256;
+const RESERVED_TOKEN_COUNT: u32 = 256;
 
 /// How long a process hands a lock from task to task if no other process is known to wait. Another
 /// process may have come since, unnoticed.
-const KEEP_ALONE: Duration = Duration::from_millis(100);
+const UNCONTENDED_HANDOVER_WINDOW: Duration = Duration::from_millis(100);
 
 /// The same if other processes wait: enough for a few short critical sections, so that changing the
 /// process does not cost more than the work.
-const KEEP_CONTENDED: Duration = Duration::from_millis(20);
+const CONTENDED_HANDOVER_WINDOW: Duration = Duration::from_millis(20);
 
 /// The tokens that a lock reserved, for the leases that follow in the same process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -175,7 +175,11 @@ pub(crate) struct TokenRange {
 impl TokenRange {
     /// How many tokens to reserve.
     pub(crate) fn size(has_followers: bool) -> u32 {
-        if has_followers { RANGE } else { 1 }
+        if has_followers {
+            RESERVED_TOKEN_COUNT
+        } else {
+            1
+        }
     }
 
     /// A range that starts now, with tokens up to `top`.
@@ -183,9 +187,9 @@ impl TokenRange {
         Self {
             top,
             until: now.after(if is_contended {
-                KEEP_CONTENDED
+                CONTENDED_HANDOVER_WINDOW
             } else {
-                KEEP_ALONE
+                UNCONTENDED_HANDOVER_WINDOW
             }),
         }
     }
@@ -204,7 +208,7 @@ impl TokenRange {
 
 /// The key of the token counter of lock key `key`, in the same Redis Cluster slot if possible.
 pub(crate) fn counter_key(key: &str) -> String {
-    companion("fence", key)
+    companion_key("fence", key)
 }
 
 /// The start of the key of every counter.
@@ -221,7 +225,7 @@ pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A key of the crate's own beside lock key `key`, in the same slot if possible.
-pub(crate) fn companion(kind: &str, key: &str) -> String {
+pub(crate) fn companion_key(kind: &str, key: &str) -> String {
     if has_hash_tag(key) {
         ["redlock:", kind, ":", key].concat()
     } else {
@@ -263,7 +267,10 @@ mod tests {
     #[test]
     fn a_reserved_token_range_expires_and_does_so_sooner_under_contention() {
         let now = Clock::System.now();
-        for (is_contended, limit) in [(false, KEEP_ALONE), (true, KEEP_CONTENDED)] {
+        for (is_contended, limit) in [
+            (false, UNCONTENDED_HANDOVER_WINDOW),
+            (true, CONTENDED_HANDOVER_WINDOW),
+        ] {
             let range = TokenRange::new(token(10), now, is_contended);
             assert!(
                 range
@@ -272,7 +279,7 @@ mod tests {
             );
             assert_eq!(range.next(token(1), now.after(limit)), None);
         }
-        assert!(KEEP_CONTENDED < KEEP_ALONE);
+        assert!(CONTENDED_HANDOVER_WINDOW < UNCONTENDED_HANDOVER_WINDOW);
     }
 
     #[test]

@@ -6,14 +6,14 @@ use crate::protocol::restart::RestartGuard;
 
 /// The fixed part of the drift: Redis expires keys with a resolution of a millisecond, at both ends
 /// of the lease.
-const DRIFT_FLOOR: Duration = Duration::from_millis(2);
+const MIN_DRIFT: Duration = Duration::from_millis(2);
 
 /// How long a long fencing counter lives after its last use, by default. No lease may outlive its
 /// counter.
-pub(crate) const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const DEFAULT_REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
-const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const MAX_HOLD_AT_LEAST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -119,12 +119,12 @@ pub(crate) struct Limits {
 
 impl Limits {
     /// Returns how long a node without a floor must keep a counter after its last use.
-    pub(crate) fn long_counter_life(&self) -> Duration {
-        self.remember.unwrap_or(REMEMBER_TOKENS)
+    pub(crate) fn long_counter_ttl(&self) -> Duration {
+        self.remember.unwrap_or(DEFAULT_REMEMBER_TOKENS)
     }
 
     /// Checks that a lease of `ttl` is possible.
-    pub(crate) fn check(&self, ttl: Duration) -> Result<(), TtlProblem> {
+    pub(crate) fn check_ttl(&self, ttl: Duration) -> Result<(), TtlProblem> {
         if ttl > self.max_ttl {
             return Err(TtlProblem::AboveMax {
                 max_ttl: self.max_ttl,
@@ -140,20 +140,20 @@ impl Limits {
 
     /// Returns the ttl of the leases of a request. It covers `at_least` as far as `max_ttl` allows.
     /// The restart guard protects no longer lease, so beyond that only the keys live longer.
-    pub(crate) fn lease_time(&self, options: &LockOptions) -> Result<Duration, TtlProblem> {
+    pub(crate) fn effective_ttl(&self, options: &LockOptions) -> Result<Duration, TtlProblem> {
         let covered = match options.access {
             // `at_least` is the minimum time to hold the lock. A writer's key can outlive its lease
             // for that time. A reader's cannot, because all readers are lines in one key, which
             // each of their operations rewrites. So a reader's ttl must cover all of `at_least`,
-            // and `check` rejects it above `max_ttl`.
+            // and `check_ttl` rejects it above `max_ttl`.
             Access::Shared => options.at_least,
-            Access::Exclusive if options.at_least > WEEK.max(self.max_ttl) => {
+            Access::Exclusive if options.at_least > MAX_HOLD_AT_LEAST.max(self.max_ttl) => {
                 return Err(TtlProblem::AboveWeek);
             }
             Access::Exclusive => options.at_least.min(self.max_ttl),
         };
         let ttl = options.ttl.max(covered);
-        self.check(ttl)?;
+        self.check_ttl(ttl)?;
         Ok(ttl)
     }
 
@@ -166,27 +166,32 @@ impl Limits {
     }
 
     /// How long a round for a lease of `ttl` may take. Longer than the lease makes no sense.
-    pub(crate) fn round(&self, ttl: Duration) -> Duration {
+    pub(crate) fn round_timeout(&self, ttl: Duration) -> Duration {
         self.node_timeout.min(ttl)
     }
 
     /// Returns the node timeout of a node whose latest response took `response_time`. It allows for
     /// three such times, because on a cluster a request may wait for one other call.
-    pub(crate) fn node_timeout_at(&self, response_time: Duration) -> Duration {
+    pub(crate) fn adaptive_node_timeout(&self, response_time: Duration) -> Duration {
         (3 * response_time).clamp(self.node_timeout, self.longest_node_timeout)
     }
 
-    /// How long a restarted node does not vote. `told` is the longest `max_ttl` of other clients.
-    pub(crate) fn quarantine(&self, guard: RestartGuard, told: Duration) -> Option<Duration> {
+    /// How long a restarted node does not vote. `others_max_ttl` is the longest `max_ttl` of other
+    /// clients.
+    pub(crate) fn quarantine(
+        &self,
+        guard: RestartGuard,
+        others_max_ttl: Duration,
+    ) -> Option<Duration> {
         match guard {
             // Wait for the longest lease and its drift, but at least a second, in which other
             // clients reconnect and report their `max_ttl`. Add one more second, because a server
             // counts its uptime in whole seconds and may be that much younger than it says.
             RestartGuard::MaxTtl => {
-                let longest = self.max_ttl.max(told).max(SECOND);
+                let longest = self.max_ttl.max(others_max_ttl).max(SECOND);
                 Some(longest + self.drift(longest) + SECOND)
             }
-            RestartGuard::For(quarantine) => Some(quarantine),
+            RestartGuard::For(period) => Some(period),
             RestartGuard::Off => None,
         }
     }
@@ -194,7 +199,7 @@ impl Limits {
     /// Returns the clock drift allowed during a lease: `ttl × factor + 2 ms`, as on the Redlock
     /// page (<https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/>).
     fn drift(&self, ttl: Duration) -> Duration {
-        ttl.mul_f64(self.drift_factor) + DRIFT_FLOOR
+        ttl.mul_f64(self.drift_factor) + MIN_DRIFT
     }
 }
 
@@ -240,21 +245,24 @@ mod tests {
     #[test]
     fn a_ttl_must_be_above_the_drift() {
         let limits = limits(0.0);
-        assert!(limits.check(DRIFT_FLOOR).is_err());
-        assert_eq!(limits.validity(DRIFT_FLOOR, Duration::ZERO), None);
-        assert_eq!(limits.check(DRIFT_FLOOR + NANOSECOND), Ok(()));
+        assert!(limits.check_ttl(MIN_DRIFT).is_err());
+        assert_eq!(limits.validity(MIN_DRIFT, Duration::ZERO), None);
+        assert_eq!(limits.check_ttl(MIN_DRIFT + NANOSECOND), Ok(()));
     }
 
     #[test]
     fn hold_at_least_raises_the_ttl_and_is_limited_to_a_week_or_a_longer_max_ttl() {
-        for (max_ttl, longest) in [(10 * SECOND, WEEK), (2 * WEEK, 2 * WEEK)] {
+        for (max_ttl, longest) in [
+            (10 * SECOND, MAX_HOLD_AT_LEAST),
+            (2 * MAX_HOLD_AT_LEAST, 2 * MAX_HOLD_AT_LEAST),
+        ] {
             let mut limits = limits(0.01);
             limits.max_ttl = max_ttl;
             let mut options = LockOptions::plain(Access::Exclusive, SECOND);
             options.at_least = longest;
-            assert_eq!(limits.lease_time(&options), Ok(max_ttl));
+            assert_eq!(limits.effective_ttl(&options), Ok(max_ttl));
             options.at_least += NANOSECOND;
-            assert_eq!(limits.lease_time(&options), Err(TtlProblem::AboveWeek));
+            assert_eq!(limits.effective_ttl(&options), Err(TtlProblem::AboveWeek));
         }
     }
 
@@ -274,13 +282,13 @@ mod tests {
         let mut limits = limits(0.0);
         limits.max_ttl = SECOND / 10;
         let guard = limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO);
-        assert_eq!(guard, Some(2 * SECOND + DRIFT_FLOOR));
+        assert_eq!(guard, Some(2 * SECOND + MIN_DRIFT));
     }
 
     proptest! {
         #[test]
         fn validity_is_below_the_ttl_and_never_underflows(
-            ttl in 0..=REMEMBER_TOKENS.as_nanos(), elapsed in 0..=u128::from(u64::MAX), factor in 0.0..0.5
+            ttl in 0..=DEFAULT_REMEMBER_TOKENS.as_nanos(), elapsed in 0..=u128::from(u64::MAX), factor in 0.0..0.5
         ) {
             let nanos = |n: u128| Duration::from_nanos(u64::try_from(n).unwrap());
             if let Some(left) = limits(factor).validity(nanos(ttl), nanos(elapsed)) {

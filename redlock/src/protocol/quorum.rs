@@ -6,7 +6,7 @@ pub const fn quorum(nodes: usize) -> usize {
 }
 
 /// Returns the value that a quorum of `nodes` has, if there is one.
-pub(crate) fn on_quorum<'a>(
+pub(crate) fn value_on_quorum<'a>(
     values: impl Iterator<Item = &'a [u8]>,
     nodes: usize,
 ) -> Option<&'a [u8]> {
@@ -65,7 +65,7 @@ impl Tally {
     }
 
     /// Returns how many nodes have responded or failed.
-    pub const fn answered(&self) -> usize {
+    pub const fn responded(&self) -> usize {
         self.yes + self.no + self.failed
     }
 
@@ -73,7 +73,7 @@ impl Tally {
     /// also with half of an even number of nodes down.
     pub const fn outcome(&self) -> Outcome {
         let quorum = quorum(self.nodes);
-        let missing = self.nodes - self.answered();
+        let missing = self.nodes - self.responded();
         if self.yes >= quorum {
             Outcome::Won
         } else if self.yes + missing < quorum {
@@ -84,28 +84,29 @@ impl Tally {
     }
 
     /// How many nodes gave which vote, for metrics.
-    pub(crate) const fn votes(&self) -> [(&'static str, usize); 4] {
+    pub(crate) const fn counts_by_vote(&self) -> [(&'static str, usize); 4] {
         [
             ("yes", self.yes),
             ("no", self.no),
             ("failed", self.failed),
-            ("silent", self.nodes - self.answered()),
+            ("silent", self.nodes - self.responded()),
         ]
     }
 
     /// Whether a quorum is impossible because of rejections alone, even if all failed nodes agree.
-    pub const fn refuted(&self) -> bool {
+    pub const fn too_many_rejected(&self) -> bool {
         self.no > self.nodes - quorum(self.nodes)
     }
 
-    /// Whether the missing votes can still make the round [`refuted`](Self::refuted).
-    pub(crate) const fn may_become_refuted(&self) -> bool {
-        let missing = self.nodes - self.answered();
-        !self.refuted() && self.no + missing > self.nodes - quorum(self.nodes)
+    /// Whether the missing votes can still make [`too_many_rejected`](Self::too_many_rejected)
+    /// true.
+    pub(crate) const fn may_get_too_many_rejections(&self) -> bool {
+        let missing = self.nodes - self.responded();
+        !self.too_many_rejected() && self.no + missing > self.nodes - quorum(self.nodes)
     }
 
     /// Whether so many nodes failed that the others cannot be a quorum.
-    pub const fn crippled(&self) -> bool {
+    pub const fn too_many_failed(&self) -> bool {
         self.failed > self.nodes - quorum(self.nodes)
     }
 }
@@ -156,7 +157,7 @@ mod tests {
 
     fn check(tally: Tally) {
         let outcome = tally.outcome();
-        if tally.answered() == tally.nodes {
+        if tally.responded() == tally.nodes {
             assert_ne!(outcome, Outcome::Pending, "{tally:?}");
             return;
         }

@@ -10,20 +10,20 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
 use smallvec::{SmallVec, smallvec};
 
-use crate::protocol::fencing::{COUNTERS, companion, counter_key};
-use crate::protocol::limits::REMEMBER_TOKENS;
+use crate::protocol::fencing::{COUNTERS, companion_key, counter_key};
+use crate::protocol::limits::DEFAULT_REMEMBER_TOKENS;
 
 /// Longest resource name, in bytes.
-pub(crate) const MAX_NAME: usize = 1024;
+pub(crate) const MAX_NAME_BYTES: usize = 1024;
 /// Most bytes of a name that a message shows.
-const MAX_SHOWN: usize = 64;
+const MAX_SHOWN_BYTES: usize = 64;
 /// Most keys in one resource: one script touches them all, and its node serves no other client
 /// meanwhile.
-pub(crate) const MAX_KEYS: usize = 1024;
+pub(crate) const MAX_KEYS_PER_RESOURCE: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 /// Starts of further keys of the crate: fencing counters, and writers that wait for a shared lock.
-const OWN_KEYS: [&str; 2] = [COUNTERS, "redlock:wanted:"];
+const RESERVED_KEY_PREFIXES: [&str; 2] = [COUNTERS, "redlock:wanted:"];
 /// The value of a shared lock begins with this. Then come its readers.
 pub(crate) const SHARED: &str = "redlock:shared";
 /// Most claims of readers on one lock key. NOTE: `lock.lua` has this value and the next one too.
@@ -31,13 +31,16 @@ pub(crate) const MOST_READERS: usize = 256;
 /// What a node names as the holder if it rejects a reader, because the key lists [`MOST_READERS`].
 pub(crate) const FULL: &str = "redlock:shared:full";
 /// Goes before a writer's value that begins with [`SHARED`]. No owner can have this character.
-const ESCAPE: &str = "\t";
+const SHARED_PREFIX_ESCAPE: &str = "\t";
 
 /// Says why `key` cannot be a lock key, if it is one of the crate's own: a lock would overwrite it.
-pub(crate) fn reserved(key: &str) -> Option<String> {
-    let is_own = key == MAX_TTL_KEY || OWN_KEYS.iter().any(|start| key.starts_with(start));
+pub(crate) fn reserved_key_error(key: &str) -> Option<String> {
+    let is_own = key == MAX_TTL_KEY
+        || RESERVED_KEY_PREFIXES
+            .iter()
+            .any(|start| key.starts_with(start));
     is_own.then(|| {
-        let [fence, wanted] = OWN_KEYS;
+        let [fence, wanted] = RESERVED_KEY_PREFIXES;
         format!("`{MAX_TTL_KEY}`, `{fence}…` and `{wanted}…` hold fencing tokens and settings, and cannot be locked")
     })
 }
@@ -103,18 +106,25 @@ impl Resource {
         if self.names.is_empty() {
             return Err(reject("", "a resource needs at least one name".into()));
         }
-        if self.names.len() > MAX_KEYS {
-            let reason = format!("{} names, at most {MAX_KEYS} are allowed", self.names.len());
+        if self.names.len() > MAX_KEYS_PER_RESOURCE {
+            let reason = format!(
+                "{} names, at most {MAX_KEYS_PER_RESOURCE} are allowed",
+                self.names.len()
+            );
             return Err(reject(&self.names[0], reason));
         }
-        let is_misfit = |name: &&String| name.is_empty() || name.len() > MAX_NAME;
-        if let Some(name) = self.names.iter().find(is_misfit) {
-            let reason = format!("{} bytes long, expected 1 to {MAX_NAME}", name.len());
+        let has_invalid_length = |name: &&String| name.is_empty() || name.len() > MAX_NAME_BYTES;
+        if let Some(name) = self.names.iter().find(has_invalid_length) {
+            let reason = format!("{} bytes long, expected 1 to {MAX_NAME_BYTES}", name.len());
             return Err(reject(name, reason));
         }
-        let keys: Arc<[String]> = self.names.iter().map(|it| [prefix, it].concat()).collect();
+        let keys: Arc<[String]> = self
+            .names
+            .iter()
+            .map(|name| [prefix, name].concat())
+            .collect();
         for (name, key) in self.names.iter().zip(&*keys) {
-            if let Some(reason) = reserved(key) {
+            if let Some(reason) = reserved_key_error(key) {
                 return Err(reject(name, reason));
             }
         }
@@ -124,7 +134,7 @@ impl Resource {
     /// Returns the names as errors and logs show them.
     pub(crate) fn label(&self) -> Cow<'_, str> {
         match &*self.names {
-            [name] if name.len() <= MAX_SHOWN => name.into(),
+            [name] if name.len() <= MAX_SHOWN_BYTES => name.into(),
             names => shorten(&names.join(", ")).into(),
         }
     }
@@ -223,13 +233,13 @@ impl Claim {
         let counters = keys.iter().map(|key| counter_key(key)).collect();
         let mut value = value.into();
         if value.starts_with(SHARED) {
-            value = [ESCAPE, &value].concat().into();
+            value = [SHARED_PREFIX_ESCAPE, &value].concat().into();
         }
         Self {
             keys,
             counters,
             value,
-            remember: REMEMBER_TOKENS,
+            remember: DEFAULT_REMEMBER_TOKENS,
             marks: Box::default(),
         }
     }
@@ -285,12 +295,14 @@ impl Claim {
 
 /// The keys that a writer sets while it waits for the readers of `keys`.
 pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
-    keys.iter().map(|key| companion("wanted", key)).collect()
+    keys.iter()
+        .map(|key| companion_key("wanted", key))
+        .collect()
 }
 
 /// Returns what names the holder in a lock's `value`. For all readers of a shared lock this is the
 /// same.
-pub(crate) fn holder(value: &[u8]) -> &[u8] {
+pub(crate) fn holder_id(value: &[u8]) -> &[u8] {
     match value.strip_prefix(SHARED.as_bytes()) {
         Some([b'\n', ..]) => SHARED.as_bytes(),
         _ => value,
@@ -298,12 +310,12 @@ pub(crate) fn holder(value: &[u8]) -> &[u8] {
 }
 
 /// The length of the random part of a value.
-const RANDOM: usize = 27;
+const RANDOM_PART_LEN: usize = 27;
 
 /// The value of one attempt: the readable owner, a colon, 20 random bytes in base64. With a short
 /// owner this is at most the 44 bytes that Redis keeps in one piece.
 pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
-    let mut value = vec![b':'; owner.len() + 1 + RANDOM];
+    let mut value = vec![b':'; owner.len() + 1 + RANDOM_PART_LEN];
     value[..owner.len()].copy_from_slice(owner.as_bytes());
     let encoded = URL_SAFE_NO_PAD.encode_slice(random, &mut value[owner.len() + 1..]);
     encoded.expect("20 bytes have 27 characters in base64");
@@ -328,7 +340,7 @@ pub(crate) fn default_owner() -> String {
 }
 
 /// Returns `owner` as an error shows it, if it is too long or would make values hard to read.
-pub(crate) fn invalid_owner(owner: &str) -> Option<String> {
+pub(crate) fn format_owner_if_invalid(owner: &str) -> Option<String> {
     let is_valid = owner.len() <= 128 && is_printable(owner);
     (!is_valid).then(|| shorten(owner).escape_debug().to_string())
 }
@@ -340,9 +352,11 @@ fn is_printable(text: &str) -> bool {
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
 pub(crate) fn owner_of(value: &[u8]) -> String {
     let Some(owner) = owner_part(value) else {
-        return shorten_as(&value.escape_ascii().to_string(), value.len());
+        return shorten_with_length(&value.escape_ascii().to_string(), value.len());
     };
-    let owner = owner.strip_prefix(ESCAPE.as_bytes()).unwrap_or(owner);
+    let owner = owner
+        .strip_prefix(SHARED_PREFIX_ESCAPE.as_bytes())
+        .unwrap_or(owner);
     match str::from_utf8(owner) {
         Ok(owner) if is_printable(owner) => owner.to_owned(),
         _ => owner.escape_ascii().to_string(),
@@ -363,7 +377,7 @@ pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
 fn owner_part(value: &[u8]) -> Option<&[u8]> {
     let own = value
         .len()
-        .checked_sub(RANDOM + 1)
+        .checked_sub(RANDOM_PART_LEN + 1)
         .and_then(|end| Some((value.get(..end)?, value.get(end..)?)));
     let is_random = |text: &[u8]| {
         text.iter()
@@ -375,17 +389,17 @@ fn owner_part(value: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Shortens a name for messages: at most [`MAX_SHOWN`] bytes, then the full length.
+/// Shortens a name for messages: at most [`MAX_SHOWN_BYTES`] bytes, then the full length.
 pub(crate) fn shorten(name: &str) -> String {
-    shorten_as(name, name.len())
+    shorten_with_length(name, name.len())
 }
 
 /// Shortens `name`, which shows a value of `length` bytes.
-fn shorten_as(name: &str, length: usize) -> String {
-    if name.len() <= MAX_SHOWN {
+fn shorten_with_length(name: &str, length: usize) -> String {
+    if name.len() <= MAX_SHOWN_BYTES {
         return name.to_owned();
     }
-    let cut = (0..=MAX_SHOWN)
+    let cut = (0..=MAX_SHOWN_BYTES)
         .rev()
         .find(|&at| name.is_char_boundary(at))
         .unwrap_or(0);
@@ -453,7 +467,7 @@ mod tests {
         let value = owner_value("host:7", [0xff; 20]);
         assert_eq!(value, format!("host:7:{}8", "_".repeat(26)));
         assert!(owner_value("ip-10-0-0-1:1234", [0; 20]).len() <= 44);
-        assert_eq!(invalid_owner(&"x".repeat(128)), None);
+        assert_eq!(format_owner_if_invalid(&"x".repeat(128)), None);
     }
 
     #[test]

@@ -43,7 +43,7 @@ pub(crate) struct Start {
 impl Start {
     /// The shortest time for which the server can have been up. Without an uptime a restart cannot
     /// be recognised.
-    fn up_for(&self) -> Duration {
+    fn min_uptime(&self) -> Duration {
         let Some(seconds) = self.uptime else {
             return Duration::MAX;
         };
@@ -59,7 +59,7 @@ impl Start {
     }
 
     /// Whether `later`, reported after `passed`, is about the same start.
-    fn is_that_of(&self, later: &Self, passed: Duration) -> bool {
+    fn is_same_start_as(&self, later: &Self, passed: Duration) -> bool {
         match (&self.run_id, &later.run_id, self.uptime.zip(later.uptime)) {
             (Some(run_id), Some(later), _) => run_id == later,
             // Without run ids, assume the same start if the uptime has grown by the time that has
@@ -77,16 +77,16 @@ impl Start {
 /// Whether the server that was seen last on a node votes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quarantine {
-    server: Option<Server>,
+    server: Option<ObservedServer>,
 }
 
 #[derive(Clone, Debug)]
-struct Server {
+struct ObservedServer {
     /// The last report, and when it came.
     start: Start,
-    reported: Moment,
+    reported_at: Moment,
     /// When the client has seen the server first, and for how long it had been up by then.
-    seen: Moment,
+    first_seen_at: Moment,
     up_for: Duration,
     /// How long the server does not vote after its start.
     length: Duration,
@@ -95,9 +95,10 @@ struct Server {
     is_after_promotion: bool,
 }
 
-impl Server {
-    fn until(&self) -> Moment {
-        self.seen.after(self.length.saturating_sub(self.up_for))
+impl ObservedServer {
+    fn guard_ends_at(&self) -> Moment {
+        self.first_seen_at
+            .after(self.length.saturating_sub(self.up_for))
     }
 }
 
@@ -119,32 +120,35 @@ impl Quarantine {
         now: Moment,
     ) {
         let up_for = if self.server.is_none() {
-            start.up_for()
+            start.min_uptime()
         } else {
             Duration::ZERO
         };
-        let is_known = |server: &Server| {
-            !was_promoted && server.start.is_that_of(&start, now.since(server.reported))
+        let is_known = |server: &ObservedServer| {
+            !was_promoted
+                && server
+                    .start
+                    .is_same_start_as(&start, now.since(server.reported_at))
         };
         let server = match self.server.take().filter(is_known) {
-            Some(server) => Server {
+            Some(server) => ObservedServer {
                 start,
-                reported: now,
+                reported_at: now,
                 length: server.length.max(length),
                 ..server
             },
-            None => Server {
+            None => ObservedServer {
                 start,
-                reported: now,
-                seen: now,
+                reported_at: now,
+                first_seen_at: now,
                 up_for,
                 length,
                 has_ended: false,
                 is_after_promotion: was_promoted,
             },
         };
-        let has_ended = server.has_ended || server.until() <= now;
-        self.server = Some(Server {
+        let has_ended = server.has_ended || server.guard_ends_at() <= now;
+        self.server = Some(ObservedServer {
             has_ended,
             ..server
         });
@@ -157,16 +161,18 @@ impl Quarantine {
             return;
         };
         let until = now.after(server.length.saturating_sub(age));
-        if until > server.until().max(now) {
+        if until > server.guard_ends_at().max(now) {
             // If the server has started at about the same time, its start is the reason to tell.
-            let is_much_later = until.since(server.until()) > Duration::from_secs(2);
+            let is_much_later = until.since(server.guard_ends_at()) > Duration::from_secs(2);
             server.is_after_promotion |= server.has_ended || is_much_later;
-            (server.seen, server.up_for, server.has_ended) = (now, age, false);
+            (server.first_seen_at, server.up_for, server.has_ended) = (now, age, false);
         }
     }
 
     pub(crate) fn is_after_promotion(&self) -> bool {
-        self.server.as_ref().is_some_and(|it| it.is_after_promotion)
+        self.server
+            .as_ref()
+            .is_some_and(|server| server.is_after_promotion)
     }
 
     /// Whether the node does not vote. It needs no clock, because only a report ends a quarantine.
@@ -178,7 +184,7 @@ impl Quarantine {
     /// votes.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
         let server = self.server.as_ref().filter(|_| self.is_on())?;
-        Some(server.until().since(now))
+        Some(server.guard_ends_at().since(now))
     }
 }
 
@@ -336,7 +342,7 @@ mod tests {
             left(&mut quarantine, up(3), now.after(second(10))),
             Some(11)
         );
-        let later = |seconds| up(10).is_that_of(&up(seconds), second(5));
+        let later = |seconds| up(10).is_same_start_as(&up(seconds), second(5));
         assert_eq!([13, 12].map(later), [true, false]);
     }
 

@@ -9,16 +9,16 @@ use crate::rng::Rng;
 use crate::round::tie::Tie;
 
 /// Longest pause between attempts without release notices.
-const LONGEST: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_millis(100);
 /// Longest pause while a quorum of nodes sends release notices. The task still polls, because
 /// other Redlock clients do not publish their releases.
-const LONGEST_SUBSCRIBED: Duration = Duration::from_secs(1);
+const MAX_SUBSCRIBED_PAUSE: Duration = Duration::from_secs(1);
 /// Shortest pause: about the round trip that another client needs to finish its attempt.
-const SHORTEST: Duration = Duration::from_millis(2);
+const MIN_PAUSE: Duration = Duration::from_millis(2);
 
 /// Whether the nodes tell a waiting task of releases.
 #[derive(Clone, Copy)]
-pub(super) enum Notices {
+pub(super) enum NoticeStatus {
     /// A quorum of nodes has confirmed the subscription.
     Subscribed,
     /// The nodes send notices, but the task has no subscription yet.
@@ -29,7 +29,7 @@ pub(super) enum Notices {
 
 /// What a failed attempt has found on the nodes.
 #[derive(Default)]
-pub(crate) struct Rejection {
+pub(crate) struct RetryHints {
     /// The rest of the holder's lease, if the lock is held.
     pub(crate) free_in: Option<Duration>,
     /// The tie, if rivals may have split the nodes.
@@ -45,7 +45,7 @@ pub(crate) struct Rejection {
 /// (<https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>, "equal jitter").
 pub(super) struct Backoff {
     /// The upper bound of the latest pause.
-    most: Duration,
+    max_pause: Duration,
     /// The value that held the lock at the last attempt, and when it was first seen.
     holder: Option<(Vec<u8>, Moment)>,
     /// How many attempts in a row have ended in a tie.
@@ -55,7 +55,7 @@ pub(super) struct Backoff {
 impl Default for Backoff {
     fn default() -> Self {
         Self {
-            most: SHORTEST,
+            max_pause: MIN_PAUSE,
             holder: None,
             ties: 0,
         }
@@ -63,17 +63,17 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Returns the pause after an attempt that has met `rejection`.
-    pub(super) fn after(
+    /// Returns the pause after an attempt that has left `retry_hints`.
+    pub(super) fn pause_after(
         &mut self,
-        rejection: Rejection,
-        notices: Notices,
+        retry_hints: RetryHints,
+        notices: NoticeStatus,
         now: Moment,
         rng: &Rng,
     ) -> Duration {
-        if let Some(tie) = rejection.tie {
+        if let Some(tie) = retry_hints.tie {
             if planted("ties-in-step") {
-                return rng.between(SHORTEST, 3 * SHORTEST);
+                return rng.between(MIN_PAUSE, 3 * MIN_PAUSE);
             }
             let pause = tie.pause(self.ties, rng);
             *self = Self {
@@ -83,17 +83,17 @@ impl Backoff {
             return pause;
         }
         self.ties = 0;
-        if rejection.expects_notice && matches!(notices, Notices::Subscribed) {
+        if retry_hints.expects_notice && matches!(notices, NoticeStatus::Subscribed) {
             // Skip the short pauses. A release notice will wake the task, so quick polls would only
             // load the nodes.
-            self.most = self.most.max(LONGEST);
+            self.max_pause = self.max_pause.max(MAX_PAUSE);
         }
-        self.note_holder(rejection.holder, now);
-        self.next(rejection.free_in, notices, now, rng)
+        self.record_holder(retry_hints.holder, now);
+        self.next_pause(retry_hints.free_in, notices, now, rng)
     }
 
     /// Notes the value that an attempt has found on the nodes, if any.
-    fn note_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
+    fn record_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
             self.holder = holder.map(|value| (value, now));
         }
@@ -101,21 +101,23 @@ impl Backoff {
 
     /// Returns the next pause. The pause ends at the latest just after `free_in`, when the holder's
     /// lease expires.
-    fn next(
+    fn next_pause(
         &mut self,
         free_in: Option<Duration>,
-        notices: Notices,
+        notices: NoticeStatus,
         now: Moment,
         rng: &Rng,
     ) -> Duration {
         let longest = match (notices, &self.holder) {
-            (Notices::Subscribed, _) => LONGEST_SUBSCRIBED,
-            (Notices::Missing, Some((_, since))) => poll_interval(now.since(*since)),
-            (Notices::Missing | Notices::Expected, _) => LONGEST,
+            (NoticeStatus::Subscribed, _) => MAX_SUBSCRIBED_PAUSE,
+            (NoticeStatus::Missing, Some((_, since))) => poll_interval(now.since(*since)),
+            (NoticeStatus::Missing | NoticeStatus::Expected, _) => MAX_PAUSE,
         };
-        self.most = (self.most * 3).min(longest);
-        let pause = rng.between(self.most / 2, self.most);
-        free_in.map_or(pause, |free_in| pause.min(free_in.saturating_add(SHORTEST)))
+        self.max_pause = (self.max_pause * 3).min(longest);
+        let pause = rng.between(self.max_pause / 2, self.max_pause);
+        free_in.map_or(pause, |free_in| {
+            pause.min(free_in.saturating_add(MIN_PAUSE))
+        })
     }
 }
 
@@ -128,17 +130,17 @@ mod tests {
     fn retry_backoff_grows_with_jitter_and_stays_within_its_bounds() {
         let now = Clock::System.now();
         for (notices, longest) in [
-            (Notices::Expected, LONGEST),
-            (Notices::Subscribed, LONGEST_SUBSCRIBED),
+            (NoticeStatus::Expected, MAX_PAUSE),
+            (NoticeStatus::Subscribed, MAX_SUBSCRIBED_PAUSE),
         ] {
             let mut backoff = Backoff::default();
             let pauses: Vec<_> = (0..200)
-                .map(|_| backoff.next(None, notices, now, &Rng::System))
+                .map(|_| backoff.next_pause(None, notices, now, &Rng::System))
                 .collect();
             assert!(
                 pauses
                     .iter()
-                    .all(|pause| (SHORTEST..=longest).contains(pause))
+                    .all(|pause| (MIN_PAUSE..=longest).contains(pause))
             );
             assert!(pauses.iter().any(|pause| *pause > longest / 3), "they grow");
             assert!(
@@ -153,7 +155,7 @@ mod tests {
         let (mut backoff, now) = (Backoff::default(), Clock::System.now());
         let free_in = Some(Duration::from_millis(1));
         for _ in 0..50 {
-            let pause = backoff.next(free_in, Notices::Subscribed, now, &Rng::System);
+            let pause = backoff.next_pause(free_in, NoticeStatus::Subscribed, now, &Rng::System);
             assert!(pause <= Duration::from_millis(3));
         }
     }

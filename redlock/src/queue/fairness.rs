@@ -6,7 +6,7 @@
 //! after each release exactly one process asks, and no round is lost.
 //!
 //! The count is only a hint, because a process may stop waiting. So a process that gives way also
-//! polls, after [`YIELD`] or after the time that it expects a turn to take.
+//! polls, after [`YIELD_PERIOD`] or after the time that it expects a turn to take.
 
 use std::time::Duration;
 
@@ -14,38 +14,38 @@ use crate::clock::Moment;
 use crate::key_cache::KeyCache;
 
 /// How long after its release a process lets others go first, if turns are short.
-pub(super) const YIELD: Duration = Duration::from_millis(100);
+pub(super) const YIELD_PERIOD: Duration = Duration::from_millis(100);
 /// The longest time that a process allows for another process's turn. If the other process has
 /// stopped waiting, the lock stays unused for this time.
-const LONGEST_TURN: Duration = Duration::from_millis(200);
+const MAX_TURN_LENGTH: Duration = Duration::from_millis(200);
 /// A process that asks again later than this after its release may have missed a release notice.
-const PROMPTLY: Duration = Duration::from_millis(5);
+const MAX_ABSENCE_WITHOUT_MISSED_NOTICE: Duration = Duration::from_millis(5);
 /// How long a lock counts as contended after another process held it or waited for it.
 const CONTENTION_WINDOW: Duration = Duration::from_secs(1);
 
 /// What this process knows about other processes that want the same locks.
 #[derive(Default)]
 pub(super) struct Fairness {
-    others: KeyCache<Others>,
+    others: KeyCache<OtherProcesses>,
 }
 
 /// The other processes that want one lock.
 #[derive(Clone, Copy, Debug, Default)]
-struct Others {
+struct OtherProcesses {
     /// When another process last held the lock or waited for it.
     seen_at: Option<Moment>,
     /// How many releases by other processes must pass before this process asks again.
     turns: usize,
     /// How long another process's turn may take: 1.5 times this process's last turn, up to
-    /// `LONGEST_TURN`.
+    /// `MAX_TURN_LENGTH`.
     turn_length: Duration,
     /// When this process released the lock. `None` once it has given way.
     released_at: Option<Moment>,
 }
 
 /// How long a process lets others go first.
-pub(super) struct Yield {
-    /// What is left of [`YIELD`].
+pub(super) struct YieldTimes {
+    /// What is left of [`YIELD_PERIOD`].
     pub(super) left: Duration,
     /// How long the next turn may take. `None` if that turn may have ended unnoticed.
     pub(super) turn_length: Option<Duration>,
@@ -53,9 +53,9 @@ pub(super) struct Yield {
 
 impl Fairness {
     /// Notes that another process holds the lock on `keys`.
-    pub(super) fn met(&self, keys: &[String], now: Moment) {
+    pub(super) fn record_other_holder(&self, keys: &[String], now: Moment) {
         self.others.update(keys, |old| {
-            Some(Others {
+            Some(OtherProcesses {
                 seen_at: Some(now),
                 ..old.unwrap_or_default()
             })
@@ -64,7 +64,7 @@ impl Fairness {
 
     /// Notes that this process has released a lock after `held_for`, while `listeners` other
     /// processes waited.
-    pub(super) fn released(
+    pub(super) fn record_own_release(
         &self,
         keys: &[String],
         listeners: usize,
@@ -72,21 +72,21 @@ impl Fairness {
         now: Moment,
     ) {
         self.others.update(keys, |old| match listeners {
-            0 => old.map(|old| Others { turns: 0, ..old }),
-            turns => Some(Others {
+            0 => old.map(|old| OtherProcesses { turns: 0, ..old }),
+            turns => Some(OtherProcesses {
                 seen_at: Some(now),
                 turns,
-                turn_length: (held_for * 3 / 2).min(LONGEST_TURN),
+                turn_length: (held_for * 3 / 2).min(MAX_TURN_LENGTH),
                 released_at: Some(now),
             }),
         });
     }
 
     /// Counts a release by another process.
-    pub(super) fn count_release(&self, keys: &[String], now: Moment) {
+    pub(super) fn record_other_release(&self, keys: &[String], now: Moment) {
         self.others.update(keys, |old| {
             let old = old.unwrap_or_default();
-            Some(Others {
+            Some(OtherProcesses {
                 seen_at: Some(now),
                 turns: old.turns.saturating_sub(1),
                 ..old
@@ -95,25 +95,28 @@ impl Fairness {
     }
 
     /// Returns how long the next turn may take, if it belongs to another process.
-    pub(super) fn turn_of_other(&self, keys: &[String]) -> Option<Duration> {
+    pub(super) fn other_turn_length(&self, keys: &[String]) -> Option<Duration> {
         let others = self.others.get(keys)?;
         (others.turns > 0).then_some(others.turn_length)
     }
 
     /// Returns how long to let other processes go first, at most once after each release.
-    pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<Yield> {
+    pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<YieldTimes> {
         let others = self.others.get(keys).filter(|others| others.turns > 0)?;
         let absence = now.since(others.released_at?);
-        let left = YIELD.checked_sub(absence).filter(|left| !left.is_zero())?;
+        let left = YIELD_PERIOD
+            .checked_sub(absence)
+            .filter(|left| !left.is_zero())?;
         self.others.update(keys, |old| {
-            Some(Others {
+            Some(OtherProcesses {
                 released_at: None,
                 ..old?
             })
         });
-        Some(Yield {
+        Some(YieldTimes {
             left,
-            turn_length: (absence < PROMPTLY).then_some(others.turn_length),
+            turn_length: (absence < MAX_ABSENCE_WITHOUT_MISSED_NOTICE)
+                .then_some(others.turn_length),
         })
     }
 
@@ -129,8 +132,9 @@ impl Fairness {
         held_for >= CONTENTION_WINDOW || self.is_contended(keys, now)
     }
 
-    pub(super) fn won(&self, keys: &[String]) {
-        self.others
-            .update(keys, |old| old.map(|old| Others { turns: 0, ..old }));
+    pub(super) fn record_win(&self, keys: &[String]) {
+        self.others.update(keys, |old| {
+            old.map(|old| OtherProcesses { turns: 0, ..old })
+        });
     }
 }

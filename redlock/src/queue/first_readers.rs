@@ -28,7 +28,7 @@ impl FirstReaders {
     /// Makes the caller the first reader of `keys`. If another reader is first, waits for the end
     /// of that reader's attempt and returns `None`. Waits at most `limit`, because that reader's
     /// future may not be polled.
-    pub(crate) async fn enter<'a>(
+    pub(crate) async fn become_first_or_wait<'a>(
         &'a self,
         keys: &'a Keys,
         limit: Duration,

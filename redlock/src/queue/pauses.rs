@@ -13,31 +13,31 @@ use crate::clock::Moment;
 use crate::key_cache::KeyCache;
 
 /// How long a process may hold a lock through consecutive leases before it must pause.
-const STREAK: Duration = Duration::from_millis(100);
-const SHORTEST_POLL: Duration = Duration::from_millis(8);
-const LONGEST_POLL: Duration = Duration::from_millis(100);
+const MAX_STREAK_WITHOUT_PAUSE: Duration = Duration::from_millis(100);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(8);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the longest time between the attempts of a waiting process that has seen the same holder
 /// for the time `held`.
 pub(super) fn poll_interval(held: Duration) -> Duration {
-    (held / 16).clamp(SHORTEST_POLL, LONGEST_POLL)
+    (held / 16).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)
 }
 
 /// This process's latest streak for each lock.
 #[derive(Default)]
-pub(super) struct Pauses {
-    streaks: KeyCache<Streak>,
+pub(super) struct FairnessPauses {
+    streaks: KeyCache<LeaseStreak>,
 }
 
 /// Consecutive leases of this process, with gaps so short that a polling process may have missed
 /// them.
 #[derive(Clone, Copy)]
-struct Streak {
+struct LeaseStreak {
     start: Moment,
     end: Moment,
 }
 
-impl Streak {
+impl LeaseStreak {
     /// Returns the end of a pause that every waiting process notices.
     fn pause_end(self) -> Moment {
         self.end
@@ -45,12 +45,12 @@ impl Streak {
     }
 }
 
-impl Pauses {
+impl FairnessPauses {
     /// Notes that this process releases the lock on `keys`, which it has had since `claimed_at`.
-    pub(super) fn released(&self, keys: &[String], claimed_at: Moment, now: Moment) {
+    pub(super) fn record_release(&self, keys: &[String], claimed_at: Moment, now: Moment) {
         self.streaks.update(keys, |last| {
             let continued = last.filter(|last| claimed_at < last.pause_end());
-            Some(Streak {
+            Some(LeaseStreak {
                 start: continued.map_or(claimed_at, |last| last.start),
                 end: now,
             })
@@ -61,7 +61,8 @@ impl Pauses {
     pub(super) fn remaining(&self, keys: &[String], now: Moment) -> Option<Duration> {
         let streak = self.streaks.get(keys)?;
         let left = streak.pause_end().since(now);
-        (streak.end.since(streak.start) >= STREAK && !left.is_zero()).then_some(left)
+        (streak.end.since(streak.start) >= MAX_STREAK_WITHOUT_PAUSE && !left.is_zero())
+            .then_some(left)
     }
 }
 
@@ -74,15 +75,21 @@ mod tests {
     fn a_process_pauses_for_two_poll_intervals_only_after_holding_a_lock_for_long() {
         let start = Clock::System.now();
         let at = |millis| start.after(Duration::from_millis(millis));
-        let (pauses, keys) = (Pauses::default(), ["job".to_owned()]);
-        pauses.released(&keys, at(0), at(60));
+        let (pauses, keys) = (FairnessPauses::default(), ["job".to_owned()]);
+        pauses.record_release(&keys, at(0), at(60));
         assert_eq!(pauses.remaining(&keys, at(60)), None);
-        pauses.released(&keys, at(61), at(120));
-        assert_eq!(pauses.remaining(&keys, at(120)), Some(2 * SHORTEST_POLL));
+        pauses.record_release(&keys, at(61), at(120));
+        assert_eq!(
+            pauses.remaining(&keys, at(120)),
+            Some(2 * MIN_POLL_INTERVAL)
+        );
         assert_eq!(pauses.remaining(&keys, at(136)), None);
-        pauses.released(&keys, at(136), at(140));
+        pauses.record_release(&keys, at(136), at(140));
         assert_eq!(pauses.remaining(&keys, at(140)), None, "a new streak");
-        pauses.released(&keys, at(200), at(60_000));
-        assert_eq!(pauses.remaining(&keys, at(60_000)), Some(2 * LONGEST_POLL));
+        pauses.record_release(&keys, at(200), at(60_000));
+        assert_eq!(
+            pauses.remaining(&keys, at(60_000)),
+            Some(2 * MAX_POLL_INTERVAL)
+        );
     }
 }

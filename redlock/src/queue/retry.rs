@@ -5,19 +5,19 @@
 //! task would start again with the shortest pause.
 
 use super::backoff::Backoff;
-use super::fairness::YIELD;
+use super::fairness::YIELD_PERIOD;
 use crate::clock::Moment;
 
 /// The schedule of attempts for one name.
 #[derive(Default)]
-pub(super) struct Retry {
-    pub(super) prospect: Prospect,
+pub(super) struct RetrySchedule {
+    pub(super) expected: ExpectedLockState,
     pub(super) backoff: Backoff,
 }
 
 /// What this process expects of an attempt.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Prospect {
+pub(super) enum ExpectedLockState {
     /// The name was released, or was not tried yet.
     #[default]
     Free,
@@ -29,51 +29,58 @@ pub(super) enum Prospect {
     Tied(Moment),
 }
 
-impl Retry {
+impl RetrySchedule {
     /// Returns when the next attempt is due. `None`, which sorts first, if the name seems free.
     pub(super) fn due_at(&self) -> Option<Moment> {
-        match self.prospect {
-            Prospect::Free => None,
-            Prospect::Asked(at) | Prospect::Taken(at) | Prospect::Tied(at) => Some(at),
+        match self.expected {
+            ExpectedLockState::Free => None,
+            ExpectedLockState::Asked(at)
+            | ExpectedLockState::Taken(at)
+            | ExpectedLockState::Tied(at) => Some(at),
         }
     }
 
     /// Schedules the retry of a failed attempt. If a release notice came during the attempt, the
     /// retry is due at once instead.
-    pub(super) fn failed(&mut self, next_at: Moment) {
-        if matches!(self.prospect, Prospect::Asked(_)) {
-            self.prospect = Prospect::Taken(next_at);
+    pub(super) fn schedule_after_failure(&mut self, next_at: Moment) {
+        if matches!(self.expected, ExpectedLockState::Asked(_)) {
+            self.expected = ExpectedLockState::Taken(next_at);
         }
     }
 
     /// Schedules the retry after a tie. Only a release makes it due sooner. The start of a
     /// subscription does not, because that comes at the same moment for all rivals.
-    pub(super) fn tied(&mut self, next_at: Moment) {
-        if self.prospect != Prospect::Free {
-            self.prospect = Prospect::Tied(next_at);
+    pub(super) fn schedule_after_tie(&mut self, next_at: Moment) {
+        if self.expected != ExpectedLockState::Free {
+            self.expected = ExpectedLockState::Tied(next_at);
         }
     }
 
     /// Makes an attempt due now, because this process is next. Either another process has released
     /// the name, or the subscription has just begun and may have missed a release.
-    pub(super) fn next_in_turn(&mut self, is_release: bool, now: Moment) {
+    pub(super) fn on_own_turn(&mut self, is_release: bool, now: Moment) {
         if is_release {
-            self.prospect = Prospect::Free;
-        } else if matches!(self.prospect, Prospect::Asked(_) | Prospect::Taken(_)) {
-            self.prospect = Prospect::Taken(now);
+            self.expected = ExpectedLockState::Free;
+        } else if matches!(
+            self.expected,
+            ExpectedLockState::Asked(_) | ExpectedLockState::Taken(_)
+        ) {
+            self.expected = ExpectedLockState::Taken(now);
         }
     }
 
     /// Postpones the next poll to `moment`, because another process has just begun its turn.
-    pub(super) fn not_before(&mut self, moment: Moment) {
-        if let Prospect::Taken(due_at) | Prospect::Tied(due_at) = &mut self.prospect {
+    pub(super) fn postpone_until(&mut self, moment: Moment) {
+        if let ExpectedLockState::Taken(due_at) | ExpectedLockState::Tied(due_at) =
+            &mut self.expected
+        {
             *due_at = moment.max(*due_at);
         }
     }
 
     /// Schedules a poll for a task of `lock_any`, after a release at which another process is next.
     /// That process may have got a different name meanwhile, and then leaves this name free.
-    pub(super) fn other_in_turn(&mut self, now: Moment) {
-        self.prospect = Prospect::Taken(now.after(YIELD));
+    pub(super) fn on_other_turn(&mut self, now: Moment) {
+        self.expected = ExpectedLockState::Taken(now.after(YIELD_PERIOD));
     }
 }

@@ -7,10 +7,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::backoff::{Notices, Rejection};
-use super::fairness::Yield;
-use super::retry::{Prospect, Retry};
-use super::{Keys, Queue, WaitQueue, wake};
+use super::backoff::{NoticeStatus, RetryHints};
+use super::fairness::YieldTimes;
+use super::retry::{ExpectedLockState, RetrySchedule};
+use super::{Keys, ResourceQueue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
@@ -19,12 +19,12 @@ use crate::protocol::resource::owner_of;
 
 /// How often a waiting task checks its turn. This shows the tasks behind it that its future is
 /// polled.
-pub(super) const RECHECK: Duration = Duration::from_millis(250);
+pub(super) const TURN_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How late a task may check its turn and still count as polled.
-pub(super) const LATE: Duration = Duration::from_millis(250);
+pub(super) const TURN_CHECK_GRACE_PERIOD: Duration = Duration::from_millis(250);
 
 /// Whether a task may ask the nodes for a resource.
-pub(super) enum Clearance {
+pub(super) enum AskDecision {
     Ask {
         /// When the attempt became due. `None` if the resource seems free.
         due_at: Option<Moment>,
@@ -37,10 +37,10 @@ pub(super) enum Clearance {
 
 /// Whether a task will check the queue again.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Chance {
+pub(super) enum AttemptsLeft {
     /// The task's wait is over, but it has not asked the nodes yet. It gets one attempt.
-    Only,
-    OneOfMany,
+    One,
+    Many,
 }
 
 /// One waiting task.
@@ -52,12 +52,12 @@ pub(super) struct Waiter {
     pub(super) lease: Mutex<Option<Lease>>,
     /// When the task checks its turn again, if its future is polled. A future that is kept but not
     /// polled must not block other waiters.
-    pub(super) back_by: Mutex<Moment>,
+    pub(super) next_check_by: Mutex<Moment>,
     /// Whether the task waits in several queues, for any one of their names.
     pub(super) has_alternatives: bool,
     /// Whether later tasks may pass this task. While it asks the nodes for `gpu:0`, they may take
     /// `gpu:1`.
-    pub(super) is_passable: AtomicBool,
+    pub(super) can_be_overtaken: AtomicBool,
 }
 
 impl Waiter {
@@ -66,16 +66,17 @@ impl Waiter {
             options,
             wake: Notify::new(),
             lease: Mutex::default(),
-            back_by: Mutex::new(now),
+            next_check_by: Mutex::new(now),
             has_alternatives: names > 1,
-            is_passable: AtomicBool::new(false),
+            can_be_overtaken: AtomicBool::new(false),
         }
     }
 
     /// Whether the task can use a turn: its future is polled, and it is not about to get another
     /// name.
     pub(super) fn is_ready(&self, now: Moment) -> bool {
-        let is_busy = || self.is_passable.load(Ordering::Relaxed) || self.lease.lock().is_some();
+        let is_busy =
+            || self.can_be_overtaken.load(Ordering::Relaxed) || self.lease.lock().is_some();
         self.is_polled(now) && !(self.has_alternatives && is_busy())
     }
 
@@ -85,7 +86,7 @@ impl Waiter {
 
     /// Whether the task's future seems to be polled: its next check is not overdue.
     pub(super) fn is_polled(&self, now: Moment) -> bool {
-        now < self.back_by.lock().after(LATE)
+        now < self.next_check_by.lock().after(TURN_CHECK_GRACE_PERIOD)
     }
 }
 
@@ -99,7 +100,7 @@ pub(super) struct Ticket<'a> {
 impl<'a> Ticket<'a> {
     /// Joins the end of the queue for `keys`.
     pub(super) fn new(queue: &'a Arc<WaitQueue>, keys: &'a Keys, waiter: Arc<Waiter>) -> Self {
-        queue.with(keys, |queue| {
+        queue.with_queue(keys, |queue| {
             queue
                 .waiting
                 .get_or_insert_default()
@@ -113,20 +114,23 @@ impl<'a> Ticket<'a> {
         }
     }
 
-    /// Moves this task to the front of the queue, as one whose attempt ends by `over_by`.
-    pub(super) fn move_to_front(&self, over_by: Moment) {
-        self.queue.with(self.keys, |queue| {
+    /// Moves this task to the front of the queue, as one whose attempt ends by `deadline`.
+    pub(super) fn move_to_front(&self, deadline: Moment) {
+        self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.remove(&self.waiter);
             waiting.waiters.push_front(Arc::clone(&self.waiter));
-            waiting.retry.prospect = Prospect::Asked(over_by);
+            waiting.retry.expected = ExpectedLockState::Asked(deadline);
         });
     }
 
     /// Tries to share this process's lease with the first waiting task. The task and the holder
     /// must both be readers.
-    pub(super) fn share(&self, now: Moment) {
-        wake(self.queue.with(self.keys, |queue| queue.share(now)));
+    pub(super) fn share_with_first_reader(&self, now: Moment) {
+        wake(
+            self.queue
+                .with_queue(self.keys, |queue| queue.share_with_first_reader(now)),
+        );
     }
 
     /// Whether another process has recently wanted the resource.
@@ -136,17 +140,21 @@ impl<'a> Ticket<'a> {
 
     /// Returns whether this task may ask the nodes. It must be first in the queue, and the pause
     /// after the last attempt must be over.
-    pub(super) fn clearance(&self, chance: Chance, now: Moment) -> Clearance {
-        self.queue.with(self.keys, |queue| {
-            if let Some(pause) = self.wait_for_others(queue, chance, now) {
-                return Clearance::Wait(pause);
+    pub(super) fn decide_whether_to_ask(
+        &self,
+        attempts_left: AttemptsLeft,
+        now: Moment,
+    ) -> AskDecision {
+        self.queue.with_queue(self.keys, |queue| {
+            if let Some(pause) = self.delay_for_local_tasks(queue, attempts_left, now) {
+                return AskDecision::Wait(pause);
             }
             let waiting = queue.waiting.get_or_insert_default();
             match waiting.retry.due_at() {
-                Some(at) if at > now && chance == Chance::OneOfMany => {
-                    Clearance::Wait(at.since(now))
+                Some(at) if at > now && attempts_left == AttemptsLeft::Many => {
+                    AskDecision::Wait(at.since(now))
                 }
-                due_at => Clearance::Ask {
+                due_at => AskDecision::Ask {
                     due_at,
                     has_followers: waiting.waiters.len() > 1,
                 },
@@ -155,20 +163,26 @@ impl<'a> Ticket<'a> {
     }
 
     /// Returns when to check again, if other tasks of this process keep this one from asking.
-    fn wait_for_others(&self, queue: &mut Queue, chance: Chance, now: Moment) -> Option<Duration> {
+    fn delay_for_local_tasks(
+        &self,
+        queue: &mut ResourceQueue,
+        attempts_left: AttemptsLeft,
+        now: Moment,
+    ) -> Option<Duration> {
         let waiting = queue.waiting.get_or_insert_default();
-        if queue.head_start.is_some_and(|until| now < until) {
-            return Some(RECHECK);
+        if queue.fast_path_until.is_some_and(|until| now < until) {
+            return Some(TURN_CHECK_INTERVAL);
         }
         let is_behind = waiting
-            .first(now)
+            .first_waiter(now)
             .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter));
         // A task whose time limit has passed before its first attempt still gets that one attempt.
         // If it is a reader, let it pass the readers ahead of it, because readers do not exclude
         // each other.
-        let may_pass = chance == Chance::Only && waiting.is_among_readers(&self.waiter, now);
+        let may_pass =
+            attempts_left == AttemptsLeft::One && waiting.has_only_readers_ahead(&self.waiter, now);
         if is_behind && !may_pass {
-            return Some(RECHECK);
+            return Some(TURN_CHECK_INTERVAL);
         }
         // Wait if a writer of this process holds the lock, but not if readers hold it. A writer
         // must then still ask the nodes, because its failed attempt sets a key that keeps new
@@ -178,7 +192,7 @@ impl<'a> Ticket<'a> {
             .as_ref()
             .filter(|lease| !lease.claim().is_shared());
         if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
-            return Some(left.min(RECHECK));
+            return Some(left.min(TURN_CHECK_INTERVAL));
         }
         // Wait for the response to this process's last release, which says whether other processes
         // go first. That costs a round trip, so skip it if the lock was uncontended a moment ago. A
@@ -187,7 +201,7 @@ impl<'a> Ticket<'a> {
         let fairness = &self.queue.fairness;
         let may_be_wanted = self.waiter.has_alternatives
             || fairness.may_be_wanted(self.keys, waiting.held_for, now);
-        if !may_be_wanted || chance == Chance::Only {
+        if !may_be_wanted || attempts_left == AttemptsLeft::One {
             return None;
         }
         let node_timeout = self.queue.nodes.limits.longest_node_timeout;
@@ -197,9 +211,9 @@ impl<'a> Ticket<'a> {
 
     /// Returns how long this task must pause so that other processes go first, and postpones its
     /// next attempt by that time. Returns `None` if the task may ask now.
-    pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
+    pub(super) fn yield_to_other_processes(&self, now: Moment) -> Option<Duration> {
         let pause = match self.queue.fairness.take_yield(self.keys, now) {
-            Some(Yield { left, turn_length }) => {
+            Some(YieldTimes { left, turn_length }) => {
                 // Other processes go first. Subscribe to release notices, because this process
                 // counts their releases to know when its own turn has come.
                 self.subscribe();
@@ -212,40 +226,43 @@ impl<'a> Ticket<'a> {
             }
             None => self.queue.pauses.remaining(self.keys, now)?,
         };
-        self.expect(Prospect::Taken(now.after(pause)));
+        self.set_expected_state(ExpectedLockState::Taken(now.after(pause)));
         Some(pause)
     }
 
-    pub(super) fn expect(&self, prospect: Prospect) {
-        self.queue.with(self.keys, |queue| {
-            queue.waiting.get_or_insert_default().retry.prospect = prospect;
+    pub(super) fn set_expected_state(&self, expected: ExpectedLockState) {
+        self.queue.with_queue(self.keys, |queue| {
+            queue.waiting.get_or_insert_default().retry.expected = expected;
         });
     }
 
     /// Notes a failed attempt, and schedules the next one.
-    pub(super) fn failed(&self, error: &LockError, mut rejection: Rejection) {
+    pub(super) fn record_failure(&self, error: &LockError, mut retry_hints: RetryHints) {
         let now = self.now();
         if matches!(error, LockError::Contended { .. }) {
-            self.queue.fairness.met(self.keys, now);
+            self.queue.fairness.record_other_holder(self.keys, now);
         }
         // Keep polling instead of relying on a release notice in three cases. While other processes
         // go first, a notice may not wake this task. A reader may be blocked by a waiting writer,
         // which sends no notice if it gives up. With `lock_any`, the task that a notice wakes may
         // take a different name, and leave this one free.
-        rejection.expects_notice &= self.queue.fairness.turn_of_other(self.keys).is_none()
+        retry_hints.expects_notice &= self.queue.fairness.other_turn_length(self.keys).is_none()
             && !self.waiter.is_reader()
             && !self.waiter.has_alternatives;
-        let notices = self.notices();
-        self.queue.with(self.keys, |queue| {
+        let notices = self.notice_status();
+        self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.last_error = Some(error.clone());
             let rng = &self.queue.nodes.rng;
-            let is_tie = rejection.tie.is_some();
-            let pause = waiting.retry.backoff.after(rejection, notices, now, rng);
+            let is_tie = retry_hints.tie.is_some();
+            let pause = waiting
+                .retry
+                .backoff
+                .pause_after(retry_hints, notices, now, rng);
             if is_tie {
-                waiting.retry.tied(now.after(pause));
+                waiting.retry.schedule_after_tie(now.after(pause));
             } else {
-                waiting.retry.failed(now.after(pause));
+                waiting.retry.schedule_after_failure(now.after(pause));
             }
         });
     }
@@ -253,35 +270,35 @@ impl<'a> Ticket<'a> {
     /// Wakes the task whose turn it is, unless this process holds the resource.
     pub(super) fn wake_first(&self) {
         let now = self.now();
-        wake(self.queue.with(self.keys, |queue| {
+        wake(self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_ref().filter(|_| queue.holder.is_none())?;
-            waiting.first(now).cloned()
+            waiting.first_waiter(now).cloned()
         }));
     }
 
-    pub(super) fn won(&self, lease: &Lease) {
-        self.queue.fairness.won(self.keys);
+    pub(super) fn record_win(&self, lease: &Lease) {
+        self.queue.fairness.record_win(self.keys);
         let now = self.now();
-        let next = self.queue.with(self.keys, |queue| {
+        let next = self.queue.with_queue(self.keys, |queue| {
             queue.holder = Some(lease.clone());
             let waiting = queue.waiting.get_or_insert_default();
             waiting.remove(&self.waiter);
             waiting.last_error = None;
-            waiting.retry = Retry::default();
+            waiting.retry = RetrySchedule::default();
             // If a reader has won, wake the next task too. That task shares the lease if it can,
             // and otherwise asks the nodes now.
             let next = waiting
-                .first(now)
+                .first_waiter(now)
                 .filter(|_| lease.claim().is_shared())
                 .cloned();
-            queue.share(now).or(next)
+            queue.share_with_first_reader(now).or(next)
         });
         wake(next);
     }
 
     /// Subscribes to releases by other processes, for as long as a task waits in this queue.
     pub(super) fn subscribe(&self) {
-        let is_new = self.queue.with(self.keys, |queue| {
+        let is_new = self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
             let is_new = waiting.subscriptions.is_empty();
             if is_new {
@@ -297,30 +314,30 @@ impl<'a> Ticket<'a> {
                 Arc::new(move |value: Option<&[u8]>| {
                     queue
                         .upgrade()
-                        .inspect(|queue| queue.notified(&keys, node, value));
+                        .inspect(|queue| queue.on_notice(&keys, node, value));
                 })
             });
-            self.queue.with(self.keys, |queue| {
+            self.queue.with_queue(self.keys, |queue| {
                 queue.waiting.get_or_insert_default().subscriptions = subscriptions;
             });
         }
     }
 
     /// Returns whether the nodes tell this queue of releases.
-    fn notices(&self) -> Notices {
-        if !self.queue.nodes.publish() {
-            Notices::Missing
+    fn notice_status(&self) -> NoticeStatus {
+        if !self.queue.nodes.quorum_publishes_releases() {
+            NoticeStatus::Missing
         } else if self.is_subscribed() {
-            Notices::Subscribed
+            NoticeStatus::Subscribed
         } else {
-            Notices::Expected
+            NoticeStatus::Expected
         }
     }
 
     /// Whether a quorum of nodes sends release notices.
     fn is_subscribed(&self) -> bool {
         let quorum = self.queue.nodes.quorum();
-        self.queue.with(self.keys, |queue| {
+        self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_ref();
             waiting.is_some_and(|waiting| {
                 !waiting.subscriptions.is_empty() && waiting.notices.len() >= quorum
@@ -330,9 +347,9 @@ impl<'a> Ticket<'a> {
 
     /// Returns the error of a task that never had a turn. This process holds the lock called
     /// `name`, or the last attempt of another task failed, or other tasks came first.
-    pub(super) fn obstacle(&self, name: &str) -> LockError {
+    pub(super) fn timeout_cause(&self, name: &str) -> LockError {
         let now = self.now();
-        self.queue.with(self.keys, |queue| {
+        self.queue.with_queue(self.keys, |queue| {
             let held = queue
                 .holder
                 .as_ref()
@@ -367,7 +384,7 @@ impl<'a> Ticket<'a> {
     #[must_use = "a lease that was handed over must be ended"]
     pub(super) fn leave(&self) -> Option<Lease> {
         let now = self.now();
-        let next = self.queue.with(self.keys, |queue| {
+        let next = self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             let is_own = |waiter: &Arc<Waiter>| Arc::ptr_eq(waiter, &self.waiter);
             let mut waiters = waiting.waiters.iter();
@@ -378,9 +395,9 @@ impl<'a> Ticket<'a> {
                 // The first task leaves without the lock. Reset the backoff, so that the next task
                 // asks the nodes at once. If a writer leaves, the next task may be a reader that
                 // only this writer has held back.
-                waiting.retry = Retry::default();
+                waiting.retry = RetrySchedule::default();
             }
-            waiting.first(now).filter(|_| was_first).cloned()
+            waiting.first_waiter(now).filter(|_| was_first).cloned()
         });
         wake(next);
         self.waiter.lease.lock().take()

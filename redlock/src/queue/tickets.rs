@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::backoff::Rejection;
-use super::head_start::HeadStart;
-use super::retry::Prospect;
-use super::ticket::{Chance, Clearance, RECHECK, Ticket, Waiter};
+use super::backoff::RetryHints;
+use super::fast_path::FastPathAttempt;
+use super::retry::ExpectedLockState;
+use super::ticket::{AskDecision, AttemptsLeft, TURN_CHECK_INTERVAL, Ticket, Waiter};
 use super::{Keys, WaitQueue};
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -20,7 +20,7 @@ use crate::protocol::limits::LockOptions;
 /// During the first attempts of a `lock_any` task, later tasks may take its other names, so that
 /// free names are taken in parallel. After this many attempts the task keeps its place in all
 /// queues, or it could starve.
-const PASSABLE_ATTEMPTS: u32 = 3;
+const MAX_OVERTAKABLE_ATTEMPTS: u32 = 3;
 
 /// What a waiting task does next.
 pub(crate) enum Turn {
@@ -57,7 +57,7 @@ struct Candidate {
 }
 
 /// What a task finds when it checks all its queues.
-enum Found {
+enum QueueCheck {
     Candidate(Candidate),
     /// Check again after this time.
     Wait(Duration),
@@ -87,76 +87,83 @@ impl<'a> Tickets<'a> {
         }
     }
 
-    /// Takes the place of a `head_start` whose attempt has failed: the front of the only queue.
-    pub(crate) fn follow(&mut self, head_start: HeadStart<'_>) {
-        let over_by = self.queue.end_of_attempt(self.now());
-        *self.waiter.back_by.lock() = over_by;
+    /// Takes the place of a `fast_path` whose attempt has failed: the front of the only queue.
+    pub(crate) fn continue_after_fast_path(&mut self, fast_path: FastPathAttempt<'_>) {
+        let deadline = self.queue.attempt_deadline(self.now());
+        *self.waiter.next_check_by.lock() = deadline;
         self.attempts = 1;
         self.asking = Some(0);
-        self.tickets[0].move_to_front(over_by);
-        drop(head_start);
+        self.tickets[0].move_to_front(deadline);
+        drop(fast_path);
     }
 
     /// Waits for a turn, and returns it with the number of its resource. `None` if the wait ends
     /// before. The first attempt is made even if no time is left.
     ///
     /// Cancel-safe: a lease that was handed over stays with the tickets.
-    pub(crate) async fn turn(&mut self) -> Option<(usize, Turn)> {
+    pub(crate) async fn next_turn(&mut self) -> Option<(usize, Turn)> {
         loop {
             let now = self.now();
-            if let Some(handed_over) = self.handed_over(now) {
+            if let Some(handed_over) = self.take_handed_over_lease(now) {
                 return Some(handed_over);
             }
-            let is_over = self.is_over(now);
-            let chance = match (is_over, self.attempts) {
-                (false, _) => Chance::OneOfMany,
-                (true, 0) => Chance::Only,
+            let is_over = self.is_wait_over(now);
+            let attempts_left = match (is_over, self.attempts) {
+                (false, _) => AttemptsLeft::Many,
+                (true, 0) => AttemptsLeft::One,
                 (true, _) => return None,
             };
-            match self.check_queues(chance, now) {
-                Found::Candidate(it) => return Some((it.number, self.begin_attempt(&it, now))),
-                Found::Wait(_) if is_over => return None,
-                Found::Wait(pause) => self.pause(pause).await,
+            match self.check_queues(attempts_left, now) {
+                QueueCheck::Candidate(candidate) => {
+                    return Some((candidate.number, self.start_attempt(&candidate, now)));
+                }
+                QueueCheck::Wait(_) if is_over => return None,
+                QueueCheck::Wait(pause) => self.sleep_until_woken(pause).await,
             }
         }
     }
 
     /// Returns the time until the deadline. `None` for an unlimited wait.
-    pub(crate) fn left(&self) -> Option<Duration> {
+    pub(crate) fn time_left(&self) -> Option<Duration> {
         self.until.map(|until| until.since(self.now()))
     }
 
     /// Notes that the attempt for the resource with this number has won `lease`, or that the task
     /// has taken it over.
-    pub(crate) fn won(&mut self, number: usize, lease: &Lease) {
+    pub(crate) fn record_win(&mut self, number: usize, lease: &Lease) {
         self.asking = None;
-        self.tickets[number].won(lease);
+        self.tickets[number].record_win(lease);
     }
 
     /// Notes that the attempt for the resource with this number has failed, and schedules the next.
-    pub(crate) fn failed(&mut self, number: usize, error: &LockError, rejection: Rejection) {
+    pub(crate) fn record_failure(
+        &mut self,
+        number: usize,
+        error: &LockError,
+        retry_hints: RetryHints,
+    ) {
         self.asking = None;
-        self.waiter.is_passable.store(false, Ordering::Relaxed);
+        self.waiter.can_be_overtaken.store(false, Ordering::Relaxed);
         let ticket = &self.tickets[number];
-        if rejection.free_in.is_some() && !self.is_over(self.now()) {
+        if retry_hints.free_in.is_some() && !self.is_wait_over(self.now()) {
             ticket.subscribe();
         }
-        ticket.failed(error, rejection);
+        ticket.record_failure(error, retry_hints);
         // Wake the first task of the queue. This task may have overtaken it, for example while its
         // future was not polled. The first task then sleeps until this attempt has ended.
         ticket.wake_first();
     }
 
     /// Returns why the task has not got the resource with this number, which is called `name`.
-    pub(crate) fn obstacle(&self, number: usize, name: &str) -> LockError {
-        self.tickets[number].obstacle(name)
+    pub(crate) fn timeout_cause(&self, number: usize, name: &str) -> LockError {
+        self.tickets[number].timeout_cause(name)
     }
 
     /// Leaves all queues. Returns the leases that were handed over meanwhile, which must be ended.
     #[must_use = "a lease that was handed over must be ended"]
     pub(crate) fn leave(&self) -> Vec<Lease> {
         if let Some(number) = self.asking {
-            self.tickets[number].expect(Prospect::Free);
+            self.tickets[number].set_expected_state(ExpectedLockState::Free);
             self.tickets[number].wake_first();
         }
         self.tickets.iter().filter_map(Ticket::leave).collect()
@@ -164,9 +171,11 @@ impl<'a> Tickets<'a> {
 
     /// Takes the lease that another task has handed over to this task. Also returns the number of
     /// its resource.
-    fn handed_over(&self, now: Moment) -> Option<(usize, Turn)> {
+    fn take_handed_over_lease(&self, now: Moment) -> Option<(usize, Turn)> {
         if self.waiter.is_reader() {
-            self.tickets.iter().for_each(|ticket| ticket.share(now));
+            self.tickets
+                .iter()
+                .for_each(|ticket| ticket.share_with_first_reader(now));
         }
         let lease = self.waiter.lease.lock().take()?;
         let is_for = |ticket: &Ticket<'_>| ticket.keys == lease.claim().keys();
@@ -174,13 +183,13 @@ impl<'a> Tickets<'a> {
         Some((number, Turn::Take(lease)))
     }
 
-    fn check_queues(&self, chance: Chance, now: Moment) -> Found {
-        *self.waiter.back_by.lock() = self.queue.end_of_attempt(now);
-        let mut pause = RECHECK;
+    fn check_queues(&self, attempts_left: AttemptsLeft, now: Moment) -> QueueCheck {
+        *self.waiter.next_check_by.lock() = self.queue.attempt_deadline(now);
+        let mut pause = TURN_CHECK_INTERVAL;
         let mut candidates = Vec::new();
         for (number, ticket) in self.tickets.iter().enumerate() {
-            match ticket.clearance(chance, now) {
-                Clearance::Ask {
+            match ticket.decide_whether_to_ask(attempts_left, now) {
+                AskDecision::Ask {
                     due_at,
                     has_followers,
                 } => candidates.push(Candidate {
@@ -188,31 +197,34 @@ impl<'a> Tickets<'a> {
                     number,
                     has_followers,
                 }),
-                Clearance::Wait(left) => pause = pause.min(left),
+                AskDecision::Wait(left) => pause = pause.min(left),
             }
         }
         candidates.sort_unstable();
         for candidate in candidates {
-            if chance == Chance::Only {
-                return Found::Candidate(candidate);
+            if attempts_left == AttemptsLeft::One {
+                return QueueCheck::Candidate(candidate);
             }
-            match self.tickets[candidate.number].give_way(now) {
+            match self.tickets[candidate.number].yield_to_other_processes(now) {
                 Some(left) => pause = pause.min(left),
-                None => return Found::Candidate(candidate),
+                None => return QueueCheck::Candidate(candidate),
             }
         }
-        Found::Wait(pause)
+        QueueCheck::Wait(pause)
     }
 
-    fn begin_attempt(&mut self, candidate: &Candidate, now: Moment) -> Turn {
+    fn start_attempt(&mut self, candidate: &Candidate, now: Moment) -> Turn {
         self.attempts = self.attempts.saturating_add(1);
         self.asking = Some(candidate.number);
         let ticket = &self.tickets[candidate.number];
-        let over_by = *self.waiter.back_by.lock();
-        ticket.expect(Prospect::Asked(over_by));
-        if self.waiter.has_alternatives && self.attempts <= PASSABLE_ATTEMPTS {
-            self.waiter.is_passable.store(true, Ordering::Relaxed);
-            let others = self.tickets.iter().filter(|it| it.keys != ticket.keys);
+        let deadline = *self.waiter.next_check_by.lock();
+        ticket.set_expected_state(ExpectedLockState::Asked(deadline));
+        if self.waiter.has_alternatives && self.attempts <= MAX_OVERTAKABLE_ATTEMPTS {
+            self.waiter.can_be_overtaken.store(true, Ordering::Relaxed);
+            let others = self
+                .tickets
+                .iter()
+                .filter(|other| other.keys != ticket.keys);
             others.for_each(Ticket::wake_first);
         }
         Turn::Ask {
@@ -222,13 +234,13 @@ impl<'a> Tickets<'a> {
     }
 
     /// Waits until this task is woken, at most `pause`.
-    async fn pause(&self, pause: Duration) {
-        let pause = self.left().map_or(pause, |left| left.min(pause));
-        *self.waiter.back_by.lock() = self.now().after(pause);
+    async fn sleep_until_woken(&self, pause: Duration) {
+        let pause = self.time_left().map_or(pause, |left| left.min(pause));
+        *self.waiter.next_check_by.lock() = self.now().after(pause);
         let _ = tokio::time::timeout(pause, self.waiter.wake.notified()).await;
     }
 
-    fn is_over(&self, now: Moment) -> bool {
+    fn is_wait_over(&self, now: Moment) -> bool {
         self.until.is_some_and(|until| until <= now)
     }
 

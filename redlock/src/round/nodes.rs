@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::{OnDecided, Round, Until, Verdict};
+use super::{OnDecided, Round, RoundSnapshot, WaitUntil};
 use crate::background;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError, NodeFailure};
@@ -17,9 +17,9 @@ use crate::protocol::quorum::quorum;
 use crate::rng::Rng;
 
 /// How much longer a round may take while connections come up.
-pub(crate) const CONNECTING: Duration = Duration::from_secs(2);
-/// How often [`Nodes::flush`] checks whether all releases have their responses.
-const FLUSH_POLL: Duration = Duration::from_micros(100);
+pub(crate) const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
+/// How often [`Nodes::flush_releases`] checks whether all releases have their responses.
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// All nodes of a manager, in a fixed order.
 pub(crate) struct Nodes {
@@ -58,7 +58,7 @@ impl Nodes {
     }
 
     /// Whether a quorum of nodes publishes releases.
-    pub(crate) fn publish(&self) -> bool {
+    pub(crate) fn quorum_publishes_releases(&self) -> bool {
         let publishing = self.statuses().filter(|status| status.publishes);
         publishing.take(self.quorum()).count() == self.quorum()
     }
@@ -69,14 +69,14 @@ impl Nodes {
     }
 
     /// Each node's name, and why it does not vote, if it does not.
-    pub(crate) fn ineligible(&self) -> impl Iterator<Item = (String, Option<Cause>)> {
+    pub(crate) fn ineligibility_causes(&self) -> impl Iterator<Item = (String, Option<Cause>)> {
         self.nodes
             .iter()
             .map(|node| (node.name().to_owned(), node.status().ineligible))
     }
 
     /// For each node, why it does not vote, if it does not.
-    pub(crate) fn rejections(&self) -> impl Iterator<Item = Option<NodeFailure>> {
+    pub(crate) fn ineligibility_failures(&self) -> impl Iterator<Item = Option<NodeFailure>> {
         self.names().zip(self.statuses()).map(|(node, status)| {
             Some(NodeFailure {
                 node: node.to_owned(),
@@ -95,27 +95,30 @@ impl Nodes {
         self.statuses().filter(votes).count() >= self.quorum()
     }
 
-    /// Starts a round: sends to each node what `ask` returns for its number. A node that is not
-    /// asked counts as failed.
-    pub(crate) fn ask(&self, ask: impl FnMut(usize) -> Option<Request>) -> Arc<Round> {
-        self.ask_and_then(None, ask)
+    /// Starts a round: sends to each node what `request_for` returns for its number. A node that is
+    /// not asked counts as failed.
+    pub(crate) fn start_round(
+        &self,
+        request_for: impl FnMut(usize) -> Option<Request>,
+    ) -> Arc<Round> {
+        self.start_round_with_callback(None, request_for)
     }
 
-    /// Like [`ask`](Self::ask), and calls `on_decided` when the round is decided.
-    pub(crate) fn ask_and_then(
+    /// Like [`start_round`](Self::start_round), and calls `on_decided` when the round is decided.
+    pub(crate) fn start_round_with_callback(
         &self,
         on_decided: Option<OnDecided>,
-        ask: impl FnMut(usize) -> Option<Request>,
+        request_for: impl FnMut(usize) -> Option<Request>,
     ) -> Arc<Round> {
         let round = Arc::new(Round::new(self.nodes.len(), on_decided));
-        self.send(&round, ask);
+        self.send(&round, request_for);
         round
     }
 
     /// Starts a round that sends `request` to each node for whose number `condition` holds. A
     /// request that has to wait in this process, for example for a new connection, leaves only if
     /// the condition still holds then.
-    pub(crate) fn ask_if(
+    pub(crate) fn start_round_if(
         &self,
         condition: impl Fn(usize) -> bool + Send + Sync + 'static,
         request: &Request,
@@ -132,16 +135,16 @@ impl Nodes {
     ///
     /// If the acquire still waits in this process, neither request is sent. Otherwise a node that
     /// has fallen behind would work for attempts that are over, while the new ones time out too.
-    pub(crate) fn undo(&self, round: &Arc<Round>, release: &Request) {
+    pub(crate) fn undo_acquire(&self, round: &Arc<Round>, release: &Request) {
         round.withdraw();
         let round = Arc::clone(round);
-        self.ask_if(move |node| round.may_hold(node), release);
+        self.start_round_if(move |node| round.may_have_set_key(node), release);
     }
 
-    fn send(&self, round: &Arc<Round>, mut ask: impl FnMut(usize) -> Option<Request>) {
+    fn send(&self, round: &Arc<Round>, mut request_for: impl FnMut(usize) -> Option<Request>) {
         for (number, node) in self.nodes.iter().enumerate() {
             let responder = Responder::to(Arc::<Round>::clone(round), number);
-            match ask(number) {
+            match request_for(number) {
                 Some(request) => node.send(request, responder),
                 None => responder.send(Err(NodeError::unsent(
                     Cause::NotReady,
@@ -152,21 +155,22 @@ impl Nodes {
     }
 
     /// Returns the node timeout of the slowest node.
-    pub(crate) fn timeout(&self) -> Duration {
+    pub(crate) fn slowest_node_timeout(&self) -> Duration {
         let slowest = self.statuses().map(|status| status.response_time).max();
-        self.limits.node_timeout_at(slowest.unwrap_or_default())
+        self.limits
+            .adaptive_node_timeout(slowest.unwrap_or_default())
     }
 
-    /// Waits like [`reach`](Self::reach), and returns the responses. Nodes that are silent count as
-    /// failed.
+    /// Waits like [`wait_adaptively`](Self::wait_adaptively), and returns the responses. Nodes that
+    /// are silent count as failed.
     pub(crate) async fn wait(
         &self,
         round: &Round,
-        until: Until,
+        until: WaitUntil,
         limit: Duration,
         extra: Duration,
-    ) -> Verdict {
-        round.verdict(self.reach(round, until, limit, extra).await)
+    ) -> RoundSnapshot {
+        round.snapshot(self.wait_adaptively(round, until, limit, extra).await)
     }
 
     /// Waits for `until`, at most `limit`. Returns the limit that has applied.
@@ -174,43 +178,48 @@ impl Nodes {
     /// The wait is longer in two cases. If the node timeout of a silent node has grown beyond
     /// `limit`, that timeout applies. If a silent node had to connect or load its script meanwhile,
     /// up to `extra` is added.
-    pub(crate) async fn reach(
+    pub(crate) async fn wait_adaptively(
         &self,
         round: &Round,
-        until: Until,
+        until: WaitUntil,
         mut limit: Duration,
         extra: Duration,
     ) -> Duration {
-        let began = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         // Give a silent node extra time if it is not connected, or has had a handshake since this
         // wait began. That includes a node that is down: it has just given up connecting, and its
         // error with the real cause is about to arrive.
         let needed_handshake = |status: NodeStatus| {
             status.connection != ConnectionState::Up
-                || status.handshake_at.is_some_and(|at| at > began)
+                || status.handshake_at.is_some_and(|at| at > started)
         };
         let mut left = limit;
-        while !round.reaches(until, left).await {
-            if !extra.is_zero() && self.silent(round).any(needed_handshake) {
-                let extra = extra.min(CONNECTING);
-                round.reaches(until, extra).await;
+        while !round.wait_until(until, left).await {
+            if !extra.is_zero() && self.silent_node_statuses(round).any(needed_handshake) {
+                let extra = extra.min(CONNECT_GRACE_PERIOD);
+                round.wait_until(until, extra).await;
                 return limit.saturating_add(extra);
             }
             // Compute the timeout again after each wait, because in a burst each response takes
             // longer than the one before.
-            let slowest = self.silent(round).map(|status| status.response_time).max();
-            let grown = self.limits.node_timeout_at(slowest.unwrap_or_default());
+            let slowest = self
+                .silent_node_statuses(round)
+                .map(|status| status.response_time)
+                .max();
+            let grown = self
+                .limits
+                .adaptive_node_timeout(slowest.unwrap_or_default());
             if grown <= limit.max(self.limits.node_timeout) {
                 break;
             }
             limit = grown;
-            left = limit.saturating_sub(began.elapsed());
+            left = limit.saturating_sub(started.elapsed());
         }
         limit
     }
 
     /// Returns the status of each node that has not responded in `round`.
-    fn silent(&self, round: &Round) -> impl Iterator<Item = NodeStatus> {
+    fn silent_node_statuses(&self, round: &Round) -> impl Iterator<Item = NodeStatus> {
         let silent = (0..self.len()).filter(|node| round.response(*node).is_none());
         silent.map(|node| self.status(node))
     }
@@ -244,13 +253,19 @@ impl Nodes {
 
     /// Returns for each node its lock keys that begin with `prefix`.
     pub(crate) async fn held_keys(&self, prefix: &str) -> Vec<Result<Vec<String>, NodeError>> {
-        let step_limit = self.limits.node_timeout.saturating_add(CONNECTING);
-        let scans = self.nodes.iter().map(|it| it.held_keys(prefix, step_limit));
+        let step_limit = self
+            .limits
+            .node_timeout
+            .saturating_add(CONNECT_GRACE_PERIOD);
+        let scans = self
+            .nodes
+            .iter()
+            .map(|node| node.held_keys(prefix, step_limit));
         join_all(scans).await
     }
 
     /// Whether every reachable node has responded to all releases, and a quorum has applied them.
-    pub(crate) fn has_released(&self) -> bool {
+    pub(crate) fn are_releases_delivered(&self) -> bool {
         let mut delivered = 0;
         for status in self.statuses() {
             match status.connection {
@@ -266,16 +281,16 @@ impl Nodes {
     /// Blocks until connected nodes have responded to every release, at most the node timeout. Does
     /// not wait for simulated nodes or on the background thread, because no response could arrive
     /// meanwhile.
-    pub(crate) fn flush(&self) {
-        if self.clock != Clock::System || background::is_current() {
+    pub(crate) fn flush_releases(&self) {
+        if self.clock != Clock::System || background::is_background_thread() {
             return;
         }
         let start = std::time::Instant::now();
         let is_open = |status: NodeStatus| {
             status.connection == ConnectionState::Up && status.undelivered > status.postponed
         };
-        while start.elapsed() < self.timeout() && self.statuses().any(is_open) {
-            std::thread::sleep(FLUSH_POLL);
+        while start.elapsed() < self.slowest_node_timeout() && self.statuses().any(is_open) {
+            std::thread::sleep(FLUSH_POLL_INTERVAL);
         }
     }
 }

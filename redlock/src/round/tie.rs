@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use super::Verdict;
+use super::RoundSnapshot;
 use super::nodes::Nodes;
 use crate::node::{Reply, Response};
-use crate::protocol::quorum::{Outcome, on_quorum};
-use crate::protocol::resource::{Claim, SHARED, holder};
+use crate::protocol::quorum::{Outcome, value_on_quorum};
+use crate::protocol::resource::{Claim, SHARED, holder_id};
 use crate::rng::Rng;
 
 /// The shortest pause. Timers count in milliseconds, so shorter pauses would all end together.
-const SHORTEST: Duration = Duration::from_millis(2);
-const LONGEST: Duration = Duration::from_secs(1);
+const MIN_PAUSE: Duration = Duration::from_millis(2);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// The first pause lasts from one round trip to this many.
-const FIRST_SPREAD: u32 = 3;
+const MAX_FIRST_PAUSE_ROUND_TRIPS: u32 = 3;
 
 /// A round in which one node granted the lock, another rejected it, and no value has a quorum.
 ///
@@ -23,7 +23,7 @@ pub(crate) struct Tie {
     /// The time of the slowest response, limited so that the first pause fits its bounds.
     round_trip: Duration,
     /// How long the attempt kept its keys. That is a whole node timeout if a node hangs.
-    length: Duration,
+    attempt_duration: Duration,
     /// The values that blocked the attempt.
     rivals: Vec<Vec<u8>>,
     /// Whether the attempt's own value sorts before those values. Values end in random bytes, so
@@ -40,19 +40,19 @@ pub(crate) enum NewRivals {
 }
 
 impl Tie {
-    /// Returns the tie in which the acquire of `claim` has ended after `length`. `None` for any
-    /// other outcome, and if too few nodes vote for any client to win.
-    pub(crate) fn of(
+    /// Returns the tie in which the acquire of `claim` has ended after `attempt_duration`. `None`
+    /// for any other outcome, and if too few nodes vote for any client to win.
+    pub(crate) fn detect(
         claim: &Claim,
-        length: Duration,
-        verdict: &Verdict,
+        attempt_duration: Duration,
+        snapshot: &RoundSnapshot,
         nodes: &Nodes,
     ) -> Option<Self> {
-        let grants = verdict.tokens().count();
-        let rivals = || verdict.responses.iter().filter_map(rival);
-        let may_still_vote = match verdict.tally.outcome() {
+        let grants = snapshot.granted_tokens().count();
+        let rivals = || snapshot.responses.iter().filter_map(rival_value);
+        let may_still_vote = match snapshot.tally.outcome() {
             Outcome::Won => return None,
-            Outcome::Lost => nodes.len() - verdict.tally.answered(),
+            Outcome::Lost => nodes.len() - snapshot.tally.responded(),
             // The round has timed out, so the missing nodes are silent.
             Outcome::Pending => 0,
         };
@@ -60,16 +60,16 @@ impl Tie {
         if grants == 0 || grants + rivals().count() + may_still_vote < nodes.quorum() {
             return None;
         }
-        if on_quorum(verdict.held().map(|(holder, _)| holder), nodes.len()).is_some() {
+        if value_on_quorum(snapshot.holders().map(|(holder, _)| holder), nodes.len()).is_some() {
             return None;
         }
-        let has_voted = |node: &usize| matches!(verdict.responses[*node], Some(Ok(_)));
+        let has_voted = |node: &usize| matches!(snapshot.responses[*node], Some(Ok(_)));
         let voters = (0..nodes.len()).filter(has_voted);
         let slowest = voters.map(|node| nodes.status(node).response_time).max()?;
         let own = claim.value().as_bytes();
         Some(Self {
-            round_trip: slowest.clamp(SHORTEST, LONGEST / FIRST_SPREAD),
-            length,
+            round_trip: slowest.clamp(MIN_PAUSE, MAX_PAUSE / MAX_FIRST_PAUSE_ROUND_TRIPS),
+            attempt_duration,
             rivals: rivals().map(<[u8]>::to_vec).collect(),
             goes_first: rivals().all(|value| own.iter().rev().lt(value.iter().rev())),
         })
@@ -92,26 +92,26 @@ impl Tie {
     /// doubles with each tie. The rival that goes first draws from the lower half of that range,
     /// and the others from the upper half, so they seldom meet again.
     pub(crate) fn pause(&self, earlier_ties: u32, rng: &Rng) -> Duration {
-        let spread = FIRST_SPREAD.saturating_mul(2_u32.saturating_pow(earlier_ties));
-        let mut most = self.round_trip.saturating_mul(spread);
+        let spread = MAX_FIRST_PAUSE_ROUND_TRIPS.saturating_mul(2_u32.saturating_pow(earlier_ties));
+        let mut max_pause = self.round_trip.saturating_mul(spread);
         if earlier_ties > 0 {
             // While a node hangs, attempts last far longer than a round trip, and each one can
             // begin during the rival's. Only a pause as long as an attempt breaks that chain.
-            most = most.max(self.length.saturating_mul(2));
+            max_pause = max_pause.max(self.attempt_duration.saturating_mul(2));
         }
-        let most = most.min(LONGEST);
-        let middle = (self.round_trip + most) / 2;
+        let max_pause = max_pause.min(MAX_PAUSE);
+        let middle = (self.round_trip + max_pause) / 2;
         if self.goes_first {
             rng.between(self.round_trip, middle)
         } else {
-            rng.between(middle, most)
+            rng.between(middle, max_pause)
         }
     }
 }
 
 /// Returns the value that has blocked an attempt on a node, or for a list of readers the value of
 /// the last one. A key that never expires is no rival.
-fn rival(response: &Option<Response>) -> Option<&[u8]> {
+fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
     let Some(Ok(Reply::Held {
         value,
         remaining: Some(_),
@@ -119,7 +119,7 @@ fn rival(response: &Option<Response>) -> Option<&[u8]> {
     else {
         return None;
     };
-    if holder(value) == SHARED.as_bytes() {
+    if holder_id(value) == SHARED.as_bytes() {
         // The list ends with that reader's value and a time, each on its own line.
         return value.rsplit(|byte| *byte == b'\n').nth(1);
     }

@@ -4,18 +4,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Acquisition, Failure, Plan};
+use super::{Acquisition, AttemptFailure, AttemptPlan};
 use crate::error::{Cause, ExtendError, LockError, NodeFailure};
 use crate::lock::guard::Guard;
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::quorum::Outcome;
 use crate::protocol::resource::marks;
-use crate::queue::Rejection;
-use crate::round::{Round, Until};
+use crate::queue::RetryHints;
+use crate::round::{Round, WaitUntil};
 
 /// How much longer than a round a reader waits for the first one, which may have to connect.
-const FIRST_READER: Duration = Duration::from_secs(1);
+const FIRST_READER_CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// Whether a request is that of a reader which needs no value of its own on the nodes.
 pub(super) fn can_share_claim(options: LockOptions) -> bool {
@@ -24,14 +24,23 @@ pub(super) fn can_share_claim(options: LockOptions) -> bool {
 
 impl Acquisition<'_> {
     /// Joins the readers of this process. Asks for a new claim if that is not possible.
-    pub(super) async fn attempt_as_reader(&self, plan: Plan) -> Result<Guard, Failure> {
+    pub(super) async fn attempt_as_reader(
+        &self,
+        plan: AttemptPlan,
+    ) -> Result<Guard, AttemptFailure> {
         if let Some(guard) = self.join_readers(plan).await? {
             return Ok(guard);
         }
         let shared = self.shared;
         let ttl = self.options.ttl;
-        let limit = shared.nodes.limits.round(ttl) + plan.extra(ttl).min(FIRST_READER);
-        let first = shared.first_readers.enter(self.keys, limit).await;
+        let limit = shared.nodes.limits.round_timeout(ttl)
+            + plan
+                .connect_grace_period(ttl)
+                .min(FIRST_READER_CONNECT_GRACE_PERIOD);
+        let first = shared
+            .first_readers
+            .become_first_or_wait(self.keys, limit)
+            .await;
         if first.is_none()
             && let Some(guard) = self.join_readers(plan).await?
         {
@@ -40,77 +49,85 @@ impl Acquisition<'_> {
         let guard = self.attempt_new_claim(plan).await?;
         // Record the lease in the queue before `first` is dropped. That drop wakes the other
         // readers of this process, which must find the lease there to share it.
-        shared.queue.hold(&guard);
+        shared.queue.record_holder(&guard);
         Ok(guard)
     }
 
     /// Returns a guard under the claim of this process, if a quorum still lists that claim and no
     /// writer waits. Fails only if the nodes are too slow, because a new claim would not help then.
-    async fn join_readers(&self, plan: Plan) -> Result<Option<Guard>, Failure> {
+    async fn join_readers(&self, plan: AttemptPlan) -> Result<Option<Guard>, AttemptFailure> {
         let Some(holder) = self.shared.queue.holder(self.keys) else {
             return Ok(None);
         };
         // A waiting writer sets a key, its mark, that keeps new readers out. If an earlier reader
         // has seen such a mark, check for it before joining. Joining extends the shared lock before
         // the marks are known, so a stream of rejected readers could otherwise keep the writer out.
-        if holder.is_wanted_by_writer() && !self.finds_no_mark(&self.inspect_marks()).await {
+        if holder.is_wanted_by_writer()
+            && !self
+                .finds_no_writer_mark(&self.inspect_writer_marks())
+                .await
+        {
             return Ok(None);
         }
-        let Some(lease) = holder.late_reader(self.options, plan.is_contended) else {
+        let Some(lease) = holder.lease_for_late_reader(self.options, plan.is_contended) else {
             return Ok(None);
         };
         let guard = Guard::new(self.shared, lease);
-        // Ask whether a writer waits, before `confirm` extends the shared lease. Each node responds
-        // in order, so every node that confirms has answered this question too.
-        let marks = self.inspect_marks();
+        // Ask whether a writer waits, before `confirm_late_reader` extends the shared lease. Each
+        // node responds in order, so every node that confirms has answered this question
+        // too.
+        let marks = self.inspect_writer_marks();
         let is_timeout = |node: &NodeFailure| node.cause == Cause::Timeout;
-        match guard.confirm(plan.extra(self.options.ttl)).await {
-            Ok(()) if self.finds_no_mark(&marks).await => {
+        match guard
+            .confirm_late_reader(plan.connect_grace_period(self.options.ttl))
+            .await
+        {
+            Ok(()) if self.finds_no_writer_mark(&marks).await => {
                 guard.admit_readers();
-                guard.taken();
+                guard.mark_taken();
                 Ok(Some(guard))
             }
             Ok(()) => {
-                guard.note_writer();
+                guard.record_waiting_writer();
                 Ok(None)
             }
             Err(ExtendError::Unavailable { nodes })
                 if !nodes.is_empty() && nodes.iter().all(is_timeout) =>
             {
-                Err(self.too_slow(nodes))
+                Err(self.timeout_failure(nodes))
             }
             _ => Ok(None),
         }
     }
 
-    fn inspect_marks(&self) -> Arc<Round> {
+    fn inspect_writer_marks(&self) -> Arc<Round> {
         let inspect = Request::Inspect {
             keys: marks(self.keys),
         };
-        self.shared.nodes.ask(|_| Some(inspect.clone()))
+        self.shared.nodes.start_round(|_| Some(inspect.clone()))
     }
 
     /// Whether a quorum has responded to the inspection of the marks, and no response shows one.
-    async fn finds_no_mark(&self, round: &Round) -> bool {
+    async fn finds_no_writer_mark(&self, round: &Round) -> bool {
         let nodes = &self.shared.nodes;
-        let limit = nodes.limits.round(self.options.ttl);
-        let verdict = nodes
-            .wait(round, Until::Decided, limit, Duration::ZERO)
+        let limit = nodes.limits.round_timeout(self.options.ttl);
+        let snapshot = nodes
+            .wait(round, WaitUntil::Decided, limit, Duration::ZERO)
             .await;
         let is_unmarked = |reply: &Reply| match reply {
             Reply::Keys(states) => states.iter().all(|state| *state == KeyState::Free),
             _ => false,
         };
-        let mut replies = verdict.responses.iter().flatten().flatten();
-        verdict.tally.outcome() == Outcome::Won && replies.all(is_unmarked)
+        let mut replies = snapshot.responses.iter().flatten().flatten();
+        snapshot.tally.outcome() == Outcome::Won && replies.all(is_unmarked)
     }
 
-    fn too_slow(&self, nodes: Vec<NodeFailure>) -> Failure {
-        Failure {
+    fn timeout_failure(&self, nodes: Vec<NodeFailure>) -> AttemptFailure {
+        AttemptFailure {
             error: LockError::unavailable(self.name, nodes, false),
-            rejection: Rejection::default(),
-            is_hopeless: false,
-            by_readers: false,
+            retry_hints: RetryHints::default(),
+            is_permanent: false,
+            is_blocked_by_readers: false,
         }
     }
 }

@@ -13,21 +13,21 @@ use crate::node::{NodeInfo, Reply, Request, Subscriber};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, owner_value};
-use crate::round::{Until, Verdict};
+use crate::round::{RoundSnapshot, WaitUntil};
 use crate::shared::Shared;
 
 /// How long the key lives, if its release does not arrive.
-const TTL: Duration = Duration::from_secs(1);
+const TRIAL_KEY_TTL: Duration = Duration::from_secs(1);
 /// How many late responses in a row show that a node is too slow. One late response may be a pause
 /// of the client.
-const ATTEMPTS: usize = 3;
+const MAX_LOCK_ATTEMPTS: usize = 3;
 /// How many names are tried on a server that may have only some slots of a cluster.
-const NAMES: usize = 16;
+const SHARD_PROBE_KEY_COUNT: usize = 16;
 /// How many keys are read from a whole cluster, so that nearly each shard gets one.
-const SAMPLES: usize = 64;
+const CLUSTER_SAMPLE_KEY_COUNT: usize = 64;
 
 /// A node's response to `INFO`.
-pub(super) type Report = Result<Option<NodeInfo>, NodeFailure>;
+pub(super) type InfoResult = Result<Option<NodeInfo>, NodeFailure>;
 
 /// The result of the trial on one node.
 #[derive(Clone, Debug)]
@@ -45,28 +45,28 @@ pub(super) enum TrialResult {
 }
 
 /// One trial on all nodes.
-pub(super) struct Trial<'a> {
+pub(super) struct TrialLock<'a> {
     shared: &'a Shared,
     claim: Arc<Claim>,
     /// For each node. [`TrialResult::Locked`] until a step fails.
     outcomes: Vec<TrialResult>,
 }
 
-impl Trial<'_> {
+impl TrialLock<'_> {
     /// Returns the outcome for each node.
-    pub(super) async fn run(shared: &Shared, reports: &[Report]) -> Vec<TrialResult> {
-        let first = |report: &Report| match report {
+    pub(super) async fn run(shared: &Shared, reports: &[InfoResult]) -> Vec<TrialResult> {
+        let first = |report: &InfoResult| match report {
             Ok(_) => TrialResult::Locked,
             Err(_) => TrialResult::NotTried,
         };
-        let mut trial = Trial {
+        let mut trial = TrialLock {
             shared,
             claim: random_claim(shared),
             outcomes: reports.iter().map(first).collect(),
         };
-        trial.find_shards(reports).await;
+        trial.detect_single_shards(reports).await;
         let failed_shards = trial.avoid_failed_shards().await;
-        trial.find_twins(reports).await;
+        trial.detect_duplicate_nodes(reports).await;
         trial.lock_and_release().await;
         trial.find_forbidden_keys().await;
         for (node, failure) in failed_shards {
@@ -83,15 +83,15 @@ impl Trial<'_> {
 
     /// Fails each node that is one of several shards. The names are always the same, so that the
     /// result does not depend on the slot of a random one.
-    async fn find_shards(&mut self, reports: &[Report]) {
+    async fn detect_single_shards(&mut self, reports: &[InfoResult]) {
         let may_be_shard =
-            |report: &Report| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
+            |report: &InfoResult| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
         let mut suspects: Vec<_> = reports.iter().map(may_be_shard).collect();
-        for number in 0..NAMES {
-            let keys = Arc::from([format!("{}:{number}", name(self.shared))]);
+        for number in 0..SHARD_PROBE_KEY_COUNT {
+            let keys = Arc::from([format!("{}:{number}", trial_key_prefix(self.shared))]);
             let request = Request::Inspect { keys };
-            let verdict = self.ask(&request, |node| suspects[node]).await;
-            for (node, (_, reply)) in verdict.replies(&self.shared.nodes).enumerate() {
+            let snapshot = self.ask_chosen_nodes(&request, |node| suspects[node]).await;
+            for (node, (_, reply)) in snapshot.replies(&self.shared.nodes).enumerate() {
                 let Err(failure) = reply else { continue };
                 if std::mem::take(&mut suspects[node]) && failure.cause == Cause::Protocol {
                     self.outcomes[node] = TrialResult::Failed(failure);
@@ -112,15 +112,18 @@ impl Trial<'_> {
         }
         let read = async |claim: Arc<Claim>| {
             let keys = claim.keys().iter().cloned().collect();
-            let verdict = self.ask(&Request::Inspect { keys }, is_cluster).await;
-            let replies = verdict
+            let snapshot = self
+                .ask_chosen_nodes(&Request::Inspect { keys }, is_cluster)
+                .await;
+            let replies = snapshot
                 .replies(nodes)
                 .enumerate()
                 .filter(|(node, _)| is_cluster(*node));
             let failures = replies.filter_map(|(node, (_, reply))| Some((node, reply.err()?)));
             (claim, failures.collect::<Vec<_>>())
         };
-        let sample = || join_all((0..SAMPLES).map(|_| read(random_claim(self.shared))));
+        let sample =
+            || join_all((0..CLUSTER_SAMPLE_KEY_COUNT).map(|_| read(random_claim(self.shared))));
         let mut samples = sample().await;
         if samples.iter().any(|(_, failures)| !failures.is_empty()) {
             // The first calls to a shard load the script, and one late response may be a pause of
@@ -138,7 +141,7 @@ impl Trial<'_> {
 
     /// Fails each node that is the same as another one. Connections notice that by themselves if
     /// all nodes have a run id.
-    async fn find_twins(&mut self, reports: &[Report]) {
+    async fn detect_duplicate_nodes(&mut self, reports: &[InfoResult]) {
         let works = |node: &usize| matches!(self.outcomes[*node], TrialResult::Locked);
         let suspects: Vec<_> = (0..reports.len()).filter(works).collect();
         let lacks_run_id = |node: &usize| {
@@ -148,7 +151,13 @@ impl Trial<'_> {
             )
         };
         if suspects.len() > 1 && suspects.iter().any(lacks_run_id) {
-            for (node, failure) in twins::find(self.shared, self.claim.keys(), TTL, &suspects).await
+            for (node, failure) in twins::find_duplicate_nodes(
+                self.shared,
+                self.claim.keys(),
+                TRIAL_KEY_TTL,
+                &suspects,
+            )
+            .await
             {
                 self.outcomes[node] = TrialResult::Failed(failure);
             }
@@ -180,7 +189,7 @@ impl Trial<'_> {
             }
         };
         // Ignore the timeout. The nodes that have sent no notice by then remain in `silent`.
-        let _ = timeout(nodes.timeout(), hearing).await;
+        let _ = timeout(nodes.slowest_node_timeout(), hearing).await;
         for node in silent {
             if matches!(self.outcomes[node], TrialResult::Locked) {
                 self.outcomes[node] = TrialResult::LockedWithoutNotice;
@@ -193,13 +202,13 @@ impl Trial<'_> {
         // be sent to a node that has just restarted and may not vote yet.
         let heal = Request::Heal {
             claim: Arc::clone(&self.claim),
-            ttl: TTL,
+            ttl: TRIAL_KEY_TTL,
             token: FencingToken::ZERO,
         };
-        let mut written = self.ask(&heal, |node| tried[node]).await;
-        for _ in 1..ATTEMPTS {
+        let mut written = self.ask_chosen_nodes(&heal, |node| tried[node]).await;
+        for _ in 1..MAX_LOCK_ATTEMPTS {
             if written.responses.iter().any(Option::is_none) {
-                let again = self.ask(&heal, |node| tried[node]).await;
+                let again = self.ask_chosen_nodes(&heal, |node| tried[node]).await;
                 let responses = written.responses.into_iter().zip(again.responses);
                 written.responses = responses
                     .map(|(earlier, later)| earlier.or(later))
@@ -221,9 +230,12 @@ impl Trial<'_> {
             claim: Arc::clone(&self.claim),
             notify: true,
             keep: Duration::ZERO,
-            ttl: TTL,
+            ttl: TRIAL_KEY_TTL,
         };
-        let responses = self.ask(&release, |node| tried[node]).await.responses;
+        let responses = self
+            .ask_chosen_nodes(&release, |node| tried[node])
+            .await
+            .responses;
         let has_released =
             |node: &usize| matches!(responses[*node], Some(Ok(Reply::Released { .. })));
         (0..responses.len()).filter(has_released).collect()
@@ -235,8 +247,8 @@ impl Trial<'_> {
         let rejected: Vec<_> = self.outcomes.iter().map(is_rejected).collect();
         let read = async |keys: &[String]| {
             let request = Request::Inspect { keys: keys.into() };
-            let verdict = self.ask(&request, |node| rejected[node]).await;
-            let replies = verdict.replies(&self.shared.nodes);
+            let snapshot = self.ask_chosen_nodes(&request, |node| rejected[node]).await;
+            let replies = snapshot.replies(&self.shared.nodes);
             replies.map(|(_, reply)| reply.err()).collect::<Vec<_>>()
         };
         let counters = read(self.claim.counters()).await;
@@ -252,22 +264,26 @@ impl Trial<'_> {
     }
 
     /// Sends `request` to the chosen nodes, and waits for all responses, at most the node timeout.
-    async fn ask(&self, request: &Request, is_chosen: impl Fn(usize) -> bool) -> Verdict {
+    async fn ask_chosen_nodes(
+        &self,
+        request: &Request,
+        is_chosen: impl Fn(usize) -> bool,
+    ) -> RoundSnapshot {
         let nodes = &self.shared.nodes;
-        let round = nodes.ask(|node| is_chosen(node).then(|| request.clone()));
+        let round = nodes.start_round(|node| is_chosen(node).then(|| request.clone()));
         let limit = nodes.limits.node_timeout;
         nodes
-            .wait(&round, Until::Complete, limit, Duration::ZERO)
+            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await
     }
 }
 
 fn random_claim(shared: &Shared) -> Arc<Claim> {
-    let key = owner_value(&name(shared), shared.nodes.rng.bytes());
-    shared.claim(&Arc::from([key]), Access::Exclusive, None)
+    let key = owner_value(&trial_key_prefix(shared), shared.nodes.rng.bytes());
+    shared.new_claim(&Arc::from([key]), Access::Exclusive, None)
 }
 
 /// Returns the start of the trial's keys.
-pub(super) fn name(shared: &Shared) -> String {
+pub(super) fn trial_key_prefix(shared: &Shared) -> String {
     format!("{}redlock-preflight", shared.prefix)
 }

@@ -7,25 +7,25 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::Access;
 use crate::protocol::resource::Claim;
-use crate::round::Until;
+use crate::round::WaitUntil;
 use crate::shared::Shared;
 
 /// Lets each of the `suspects` set `keys` to a value of its own, for `ttl`. Returns those that then
 /// show the value of another one.
-pub(super) async fn find(
+pub(super) async fn find_duplicate_nodes(
     shared: &Shared,
     keys: &Arc<[String]>,
     ttl: Duration,
     suspects: &[usize],
 ) -> Vec<(usize, NodeFailure)> {
     let nodes = &shared.nodes;
-    let claim = |node: &usize| (*node, shared.claim(keys, Access::Exclusive, None));
+    let claim = |node: &usize| (*node, shared.new_claim(keys, Access::Exclusive, None));
     let claims: Vec<_> = suspects.iter().map(claim).collect();
     let ask = async |request: &(dyn Fn(&Arc<Claim>) -> Request + Sync)| {
         let claim_of = |node| claims.iter().find(|(suspect, _)| *suspect == node);
-        let round = nodes.ask(|node| Some(request(&claim_of(node)?.1)));
+        let round = nodes.start_round(|node| Some(request(&claim_of(node)?.1)));
         let limit = nodes.limits.node_timeout;
-        let waiting = nodes.wait(&round, Until::Complete, limit, Duration::ZERO);
+        let waiting = nodes.wait(&round, WaitUntil::Complete, limit, Duration::ZERO);
         waiting.await.responses
     };
     ask(&|claim| Request::mark(claim, ttl)).await;
@@ -41,7 +41,7 @@ pub(super) async fn find(
     })
     .await;
     let names: Vec<_> = nodes.names().collect();
-    let twin = |&node: &usize| {
+    let duplicate = |&node: &usize| {
         let Some(Ok(Reply::Keys(states))) = &states[node] else {
             return None;
         };
@@ -56,5 +56,5 @@ pub(super) async fn find(
         let error = NodeError::new(Cause::SameServer { other }, advice);
         Some((node, NodeFailure::new(names[node], &error)))
     };
-    suspects.iter().filter_map(twin).collect()
+    suspects.iter().filter_map(duplicate).collect()
 }

@@ -15,76 +15,80 @@ use super::Lease;
 use crate::clock::Moment;
 use crate::node::{ConnectionState, Reply};
 use crate::round::nodes::Nodes;
-use crate::round::{Round, Verdict};
+use crate::round::{Round, RoundSnapshot};
 
 /// The first and shortest pause. Most responses have arrived by then, and short leases have ended.
-const SOON: Duration = Duration::from_millis(50);
+const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// After this time, renewals are no longer brought forward.
-const EARLY_RENEWALS_END: Duration = Duration::from_secs(5);
+const EARLY_RENEWAL_PERIOD: Duration = Duration::from_secs(5);
 
 /// The nodes that may lack a claim. All leases of the claim share them, so that one early renewal
 /// serves all readers.
-pub(crate) struct Gaps {
+pub(crate) struct MissingNodes {
     state: Mutex<State>,
 }
 
 struct State {
-    gaps: Vec<Gap>,
+    nodes: Vec<MissingNode>,
     due: Moment,
 }
 
 #[derive(Clone)]
-struct Gap {
+struct MissingNode {
     node: usize,
     /// The last round that asked the node to hold the claim.
     asked_in: Arc<Round>,
 }
 
-impl Gaps {
-    /// Returns the nodes that had not granted the claim when `round` was won with `verdict`, if
+impl MissingNodes {
+    /// Returns the nodes that had not granted the claim when `round` was won with `snapshot`, if
     /// there are any.
-    pub(crate) fn of(round: &Arc<Round>, verdict: &Verdict, now: Moment) -> Option<Arc<Self>> {
-        let responses = verdict.responses.iter().enumerate();
+    pub(crate) fn from_round(
+        round: &Arc<Round>,
+        snapshot: &RoundSnapshot,
+        now: Moment,
+    ) -> Option<Arc<Self>> {
+        let responses = snapshot.responses.iter().enumerate();
         let others =
             responses.filter(|(_, response)| !matches!(response, Some(Ok(Reply::Granted { .. }))));
-        let gap = |(node, _)| Gap {
+        let missing = |(node, _)| MissingNode {
             node,
             asked_in: Arc::clone(round),
         };
-        let gaps: Vec<_> = others.map(gap).collect();
-        if gaps.is_empty() {
+        let nodes: Vec<_> = others.map(missing).collect();
+        if nodes.is_empty() {
             return None;
         }
-        let due = now.after(SOON);
-        let state = Mutex::new(State { gaps, due });
+        let due = now.after(MIN_CHECK_INTERVAL);
+        let state = Mutex::new(State { nodes, due });
         Some(Arc::new(Self { state }))
     }
 
     /// Returns when to check the nodes next; `None` if no node is left.
-    pub(super) fn due(&self) -> Option<Moment> {
+    pub(super) fn next_check_at(&self) -> Option<Moment> {
         let state = self.state.lock();
-        (!state.gaps.is_empty()).then_some(state.due)
+        (!state.nodes.is_empty()).then_some(state.due)
     }
 
     /// Returns the nodes that still lack a claim of this `age`, if a check is due. Plans the next.
-    fn check(&self, now: Moment, age: Duration) -> Vec<Gap> {
+    fn recheck_if_due(&self, now: Moment, age: Duration) -> Vec<MissingNode> {
         let mut state = self.state.lock();
         if state.due > now {
             return Vec::new();
         }
-        state.due = now.after(SOON.max(age / 2));
+        state.due = now.after(MIN_CHECK_INTERVAL.max(age / 2));
         state
-            .gaps
-            .retain(|gap| !gap.is_closed() && age < EARLY_RENEWALS_END);
+            .nodes
+            .retain(|missing| !missing.needs_no_heal() && age < EARLY_RENEWAL_PERIOD);
         // Free the unused capacity, because a process may hold very many leases.
-        state.gaps.shrink_to_fit();
-        state.gaps.clone()
+        state.nodes.shrink_to_fit();
+        state.nodes.clone()
     }
 }
 
-impl Gap {
+impl MissingNode {
     /// Whether the node needs no heal: it holds the claim, or it never will.
-    fn is_closed(&self) -> bool {
+    fn needs_no_heal(&self) -> bool {
         match self.asked_in.response(self.node) {
             None | Some(Ok(Reply::Held { .. } | Reply::NotHeld)) => false,
             Some(Ok(_)) => true,
@@ -101,28 +105,34 @@ impl Gap {
 
 impl Lease {
     /// Notes that `round` asks the nodes that match `is_asked` to hold the claim.
-    pub(super) fn note_asked(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
-        let Some(gaps) = &self.inner.grant.gaps else {
+    pub(super) fn record_round(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
+        let Some(missing_nodes) = &self.inner.grant.missing_nodes else {
             return;
         };
-        let mut state = gaps.state.lock();
-        for gap in state.gaps.iter_mut().filter(|gap| is_asked(gap.node)) {
-            gap.asked_in = Arc::clone(round);
+        let mut state = missing_nodes.state.lock();
+        for missing in state
+            .nodes
+            .iter_mut()
+            .filter(|missing| is_asked(missing.node))
+        {
+            missing.asked_in = Arc::clone(round);
         }
     }
 
     /// Makes the renewal due now, if a check finds a reachable node that lacks the lease. A lease
     /// without renewal stays as it is.
-    pub(super) fn check_gaps(&self) {
+    pub(super) fn renew_early_for_missing_nodes(&self) {
         let nodes = &self.inner.nodes;
         let now = nodes.clock.now();
         if self.inner.state.lock().renew_at.is_none() {
             return;
         }
         let grant = &self.inner.grant;
-        let Some(gaps) = &grant.gaps else { return };
-        let gaps = gaps.check(now, now.since(grant.claimed_at));
-        if gaps.iter().any(|gap| gap.is_reachable(nodes)) {
+        let Some(missing_nodes) = &grant.missing_nodes else {
+            return;
+        };
+        let missing = missing_nodes.recheck_if_due(now, now.since(grant.claimed_at));
+        if missing.iter().any(|node| node.is_reachable(nodes)) {
             self.inner.state.lock().renew_at = Some(now);
         }
     }

@@ -5,31 +5,31 @@ use std::time::Duration;
 use crate::error::LockError;
 use crate::protocol::fencing::MAX_FENCE_FLOOR;
 use crate::protocol::limits::{Access, Limits, LockOptions, TtlProblem};
-use crate::protocol::resource::invalid_owner;
+use crate::protocol::resource::format_owner_if_invalid;
 
 /// How a request wants its lock.
 #[derive(Clone)]
-pub(super) struct Terms {
+pub(super) struct RequestSettings {
     pub(super) options: LockOptions,
     /// The owner, if it is not the manager's.
     pub(super) owner: Option<String>,
-    pub(super) patience: Patience,
+    pub(super) retry_policy: RetryPolicy,
 }
 
 /// How long a request tries.
 #[derive(Clone, Copy)]
-pub(crate) enum Patience {
+pub(crate) enum RetryPolicy {
     /// Exactly one attempt.
-    Once,
+    Never,
     /// One attempt, and a few more after a tie.
-    Try,
+    TiesOnly,
     /// Retries for this long; `None` retries forever.
     Wait(Option<Duration>),
 }
 
-impl Terms {
+impl RequestSettings {
     /// Returns the defaults.
-    pub(super) fn new(limits: &Limits, patience: Patience) -> Self {
+    pub(super) fn new(limits: &Limits, retry_policy: RetryPolicy) -> Self {
         let options = LockOptions {
             ttl: limits.ttl,
             floor: 0,
@@ -42,12 +42,12 @@ impl Terms {
         Self {
             options,
             owner: None,
-            patience,
+            retry_policy,
         }
     }
 
     /// Returns the terms that attempts use, or the first mistake.
-    pub(super) fn checked(mut self, limits: &Limits) -> Result<Self, LockError> {
+    pub(super) fn validated(mut self, limits: &Limits) -> Result<Self, LockError> {
         let floor = self.options.floor;
         let invalid = |problem| {
             let LockOptions { ttl, at_least, .. } = self.options;
@@ -55,14 +55,14 @@ impl Terms {
             let ttl = if is_ttl_wrong { ttl } else { ttl.max(at_least) };
             LockError::InvalidTtl { ttl, problem }
         };
-        let ttl = limits.lease_time(&self.options).map_err(invalid)?;
+        let ttl = limits.effective_ttl(&self.options).map_err(invalid)?;
         if floor > MAX_FENCE_FLOOR {
             return Err(LockError::InvalidFenceFloor { floor });
         }
         if self.options.max_hold == Some(Duration::ZERO) {
             return Err(LockError::InvalidMaxHold);
         }
-        if let Some(owner) = self.owner.as_deref().and_then(invalid_owner) {
+        if let Some(owner) = self.owner.as_deref().and_then(format_owner_if_invalid) {
             return Err(LockError::InvalidOwner { owner });
         }
         self.options.ttl = ttl;

@@ -1,14 +1,14 @@
 //! The first attempt of a task that finds its queue unused. Most locks are free, so such a task
 //! takes a ticket only if this attempt fails.
 
-use super::ticket::LATE;
-use super::{Keys, Queue, WaitQueue, wake};
+use super::ticket::TURN_CHECK_GRACE_PERIOD;
+use super::{Keys, ResourceQueue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::lease::Lease;
 
 /// Keeps the front of a queue. Tasks that arrive meanwhile wait until this value is dropped, or
 /// until the attempt must be over, because its future may no longer be polled.
-pub(crate) struct HeadStart<'a> {
+pub(crate) struct FastPathAttempt<'a> {
     queue: &'a WaitQueue,
     keys: &'a Keys,
     /// The lease that the attempt has won.
@@ -20,15 +20,24 @@ pub(crate) struct HeadStart<'a> {
 impl WaitQueue {
     /// Lets a writer ask for `keys` at once. `None` if this process uses them, or other processes
     /// go first.
-    pub(crate) fn head_start<'a>(&'a self, keys: &'a Keys, now: Moment) -> Option<HeadStart<'a>> {
-        if self.fairness.turn_of_other(keys).is_some() || self.pauses.remaining(keys, now).is_some()
+    pub(crate) fn start_fast_path<'a>(
+        &'a self,
+        keys: &'a Keys,
+        now: Moment,
+    ) -> Option<FastPathAttempt<'a>> {
+        if self.fairness.other_turn_length(keys).is_some()
+            || self.pauses.remaining(keys, now).is_some()
         {
             return None;
         }
-        let until = self.end_of_attempt(now).after(LATE);
-        let begin = |queue: &mut Queue| queue.is_unused().then(|| queue.head_start = Some(until));
-        self.with(keys, begin)?;
-        Some(HeadStart {
+        let until = self.attempt_deadline(now).after(TURN_CHECK_GRACE_PERIOD);
+        let reserve = |queue: &mut ResourceQueue| {
+            queue
+                .is_unused()
+                .then(|| queue.fast_path_until = Some(until))
+        };
+        self.with_queue(keys, reserve)?;
+        Some(FastPathAttempt {
             queue: self,
             keys,
             lease: None,
@@ -37,17 +46,17 @@ impl WaitQueue {
     }
 }
 
-impl HeadStart<'_> {
-    pub(crate) fn won(mut self, lease: &Lease) {
-        self.queue.fairness.won(self.keys);
+impl FastPathAttempt<'_> {
+    pub(crate) fn record_win(mut self, lease: &Lease) {
+        self.queue.fairness.record_win(self.keys);
         self.lease = Some(lease.clone());
     }
 }
 
-impl Drop for HeadStart<'_> {
+impl Drop for FastPathAttempt<'_> {
     fn drop(&mut self) {
-        let next = self.queue.with(self.keys, |queue| {
-            queue.head_start = None;
+        let next = self.queue.with_queue(self.keys, |queue| {
+            queue.fast_path_until = None;
             if let Some(lease) = self.lease.take() {
                 // The attempt has won, so record its lease as the holder. Wake no waiting task,
                 // because the lock is taken. The release of this lease wakes the next task.
@@ -55,7 +64,7 @@ impl Drop for HeadStart<'_> {
                 return None;
             }
             let waiting = queue.waiting.as_ref()?;
-            waiting.first(self.queue.nodes.clock.now()).cloned()
+            waiting.first_waiter(self.queue.nodes.clock.now()).cloned()
         });
         wake(next);
     }

@@ -1,5 +1,5 @@
-//! The background thread of the crate. Connections and renewals run there, so they continue while
-//! callers block and when `main` is about to return.
+//! The crate's background thread. Connections and renewals run there, so they keep going while
+//! callers block, and while `main` is about to return.
 
 use std::cell::OnceCell;
 use std::future::poll_fn;
@@ -14,21 +14,21 @@ use tokio::task::AbortHandle;
 
 use crate::clock::Clock;
 
-/// Most log lines that wait for a log which blocks.
+/// How many log lines may queue up while writing to the log is blocked.
 const MAX_QUEUED_LOG_LINES: usize = 1024;
 
 type LogLine = Box<dyn FnOnce() + Send>;
 
 thread_local! {
-    /// Only on the background thread: the way to the thread that writes the log.
+    /// The channel to the thread that writes the log. It is only set on the background thread.
     static LOGGER: OnceCell<mpsc::SyncSender<LogLine>> = const { OnceCell::new() };
 }
 
 /// The runtime of the background thread, and the process that started it.
 static RUNTIME: Mutex<Option<(u32, Handle)>> = Mutex::new(None);
 
-/// Starts `task` on the background thread. With tokio's clock, it starts in the caller's runtime,
-/// because tests pause that clock. Without a runtime to run it, `task` is dropped.
+/// Spawns `task` on the background thread. With tokio's clock, it is spawned on the caller's
+/// runtime instead, because tests pause that clock. If no runtime is available, `task` is dropped.
 pub(crate) fn spawn(
     clock: Clock,
     task: impl Future<Output = ()> + Send + 'static,
@@ -64,7 +64,8 @@ pub(crate) fn in_runtime<T>(poll: impl FnOnce() -> T) -> T {
     poll()
 }
 
-/// Runs `log` where it may block: a full pipe behind the log must not stop the renewal of leases.
+/// Runs `log` on a thread that is allowed to block, so that a full pipe behind the log cannot stop
+/// leases from being renewed.
 pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
     match logger() {
         // Drop the line if the logger's queue is full, because this thread must not block.
@@ -84,8 +85,8 @@ fn logger() -> Option<mpsc::SyncSender<LogLine>> {
     LOGGER.try_with(|logger| logger.get().cloned()).ok()?
 }
 
-/// Returns the runtime of the background thread. The first call starts it; so does the first call
-/// after a fork, which copies no threads.
+/// Returns the background thread's runtime, starting the thread on the first call. It is started
+/// again after a fork, because the child process inherits no threads.
 pub(crate) fn runtime() -> io::Result<Handle> {
     let process = std::process::id();
     let mut started = RUNTIME.lock();

@@ -1,16 +1,16 @@
-//! The clock that leases are measured with. It is monotonic, and runs while the computer is
-//! suspended: a lease must end although the lid of a laptop is closed. On Linux, the `Instant` of
-//! the standard library stops then.
+//! The clock that measures leases. It is monotonic and keeps running while the computer is
+//! suspended, because a lease must expire even if a laptop's lid is closed. On Linux, the standard
+//! library's `Instant` stops during a suspend.
 
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime};
 
-/// A point in time. Only differences have a meaning.
+/// A point in time. Only the difference between two moments is meaningful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment(Duration);
 
 impl Moment {
-    /// Returns the time since `earlier`. Zero if that is later.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is actually later.
     pub(crate) fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }
@@ -52,8 +52,8 @@ impl Clock {
         }
     }
 
-    /// Returns tokio's clock with a time of day that is `seconds` ahead of the right one. The
-    /// system's clock stays as it is.
+    /// Returns tokio's clock with its time of day set `seconds` ahead. The system clock is returned
+    /// unchanged.
     pub(crate) fn wrong_by(self, seconds: i64) -> Self {
         match self {
             Self::System => self,
@@ -94,8 +94,9 @@ fn unix_time() -> Duration {
         .unwrap_or_default()
 }
 
-/// Returns a point before any instant of a test. A paused clock starts at the real time at which it
-/// was made, so an anchor taken at its first use could be later than the clock of another runtime.
+/// Returns an instant earlier than any that a test can see. A paused clock starts at the real time
+/// of its creation, so an anchor taken at the moment of first use could be later than another
+/// runtime's clock.
 fn anchor_instant() -> Instant {
     static ANCHOR: OnceLock<Instant> = OnceLock::new();
     let day = Duration::from_secs(24 * 60 * 60);

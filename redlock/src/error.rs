@@ -1,4 +1,5 @@
-//! Errors, one enum per operation. Outage, contention, loss and bad input are never mixed.
+//! The error types, with one enum per operation. Outages, contention, lost leases and bad input are
+//! always separate variants.
 
 mod config;
 mod node;
@@ -11,7 +12,7 @@ pub use self::node::{Cause, NodeError, NodeFailure, join_failures, join_reasons}
 use crate::protocol::limits::TtlProblem;
 use crate::protocol::resource::{InvalidName, MAX_NAME_BYTES, MOST_READERS, default_owner};
 
-/// The setting with which a program turns the restart guard off.
+/// The setting that turns the restart guard off, as messages name it.
 pub(crate) const RESTART_GUARD_OFF_SETTING: &str = "RestartGuard::Off";
 
 /// Why a lock was not acquired.
@@ -335,7 +336,8 @@ fn describe_holder(holder: Option<&str>, is_shared: bool, is_own: bool) -> Strin
     match holder {
         _ if is_shared => "readers".to_owned(),
         Some(owner) if is_own => format!("this process ({owner})"),
-        // Another manager of this process has this owner, and so has a container after its restart.
+        // The owner could also be another manager in this process, or an earlier run of a restarted
+        // container.
         Some(owner) if owner == default_owner() => {
             format!("this process, or one with the same host name and pid ({owner})")
         }
@@ -375,8 +377,9 @@ fn tie_message(retry_after: Duration) -> String {
     )
 }
 
-/// Says that tests avoid the wait with the setting `guard_off`, if one of `nodes` has just started.
-/// A node that has failed over gets no such hint, because a failover shows that this is no test.
+/// Returns a hint that tests can skip the wait with the setting `guard_off`, if one of `nodes` has
+/// just started. There is no hint after a failover, because a failover suggests that this is not a
+/// test.
 pub fn hint_for_tests(nodes: &[NodeFailure], guard_off: &str) -> String {
     if nodes.iter().any(NodeFailure::has_just_started) {
         format!(" (in tests, `{guard_off}` skips this wait)")
@@ -385,7 +388,8 @@ pub fn hint_for_tests(nodes: &[NodeFailure], guard_off: &str) -> String {
     }
 }
 
-/// Writes a time for people: whole seconds, rounded up, or milliseconds below one second.
+/// Formats a duration for a message: in milliseconds below one second, and otherwise in whole
+/// seconds, rounded up.
 pub(crate) fn format_duration(time: Duration) -> String {
     if time < Duration::from_secs(1) {
         return format!("{} ms", time.as_millis());

@@ -17,8 +17,8 @@ pub(crate) const fn planted(_name: &str) -> bool {
 
 #[cfg(test)]
 thread_local! {
-    /// The bug of a unit test. Unit tests share their process, so each plants a bug only in its own
-    /// thread.
+    /// The bug that the current unit test has planted. Unit tests share a process, so each one
+    /// plants its bug only in its own thread.
     pub(crate) static PLANTED: std::cell::Cell<&'static str> = const { std::cell::Cell::new("") };
 }
 

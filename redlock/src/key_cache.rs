@@ -6,12 +6,12 @@ use parking_lot::Mutex;
 /// The number of slots. Two keys with the same slot evict each other.
 const SLOT_COUNT: usize = 4096;
 
-/// Keeps the newest value for some thousand keys, in a table of fixed size. Any value may be
-/// evicted, so it is only used for optimisations.
+/// A fixed-size table that keeps the latest value for a few thousand keys. Any value may be
+/// evicted, so the cache is only used for optimisations.
 pub(crate) struct KeyCache<V> {
-    /// Each slot has the hash of its key, because a value must not spread to other keys: one very
-    /// large token would make their proposals too large. Made for the first value, so an unused
-    /// cache costs neither a hash nor a lock.
+    /// Each slot stores its key's hash, so that a value cannot leak to other keys: one very large
+    /// token would make their proposals too large. The table is allocated for the first value, so
+    /// an unused cache needs neither hashing nor locking.
     slots: OnceLock<Mutex<Slots<V>>>,
 }
 
@@ -34,8 +34,8 @@ impl<V: Copy> KeyCache<V> {
         (found == hash).then_some(value)
     }
 
-    /// Replaces the value for `key` with the result of `update`, which may be called twice. `None`
-    /// changes nothing.
+    /// Replaces the value for `key` with the result of `update`, which may be called twice. If
+    /// `update` returns `None`, nothing changes.
     pub(crate) fn update(
         &self,
         key: &(impl Hash + ?Sized),
@@ -56,7 +56,7 @@ impl<V: Copy> KeyCache<V> {
     }
 }
 
-/// The same in every process, so that a simulation replays.
+/// Hashes `key` the same way in every process, so that simulations can be replayed.
 fn hash(key: &(impl Hash + ?Sized)) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(key)
 }

@@ -40,41 +40,41 @@ pub struct Lease {
     inner: Arc<Inner>,
 }
 
-/// What the guard, renewals and waiters share of one lease.
+/// The part of a lease that its guard, the renewal task and waiting tasks all share.
 struct Inner {
     /// Distinguishes leases that are due at the same moment.
     id: u64,
     nodes: Arc<Nodes>,
     renewals: Arc<Renewals>,
     grant: Grant,
-    /// How long the keys stay on the nodes, also if the lease is released sooner.
+    /// The minimum time that the keys stay on the nodes, even if the lease is released sooner.
     at_least: Duration,
     has_own_owner: bool,
-    /// Made on demand, because few callers ask and a process may hold many leases.
+    /// Created lazily, because few callers need it and a process may hold many leases.
     resource: OnceLock<Box<Resource>>,
     state: Mutex<State>,
-    /// Held while an extension or a heal is sent and while the lease ends, so that on every
-    /// connection the release is last. Separate from the lock of `state`, because sending may run
-    /// callbacks.
+    /// Locked while an extension or heal is being sent and while the lease is being ended, so that
+    /// the release comes last on every connection. This is separate from the `state` mutex because
+    /// sending may run callbacks.
     sending: Mutex<()>,
     ended: Notify,
 }
 
 struct State {
     deadline: Moment,
-    /// When the lease ends despite renewals.
+    /// When `max_hold` ends the lease, however often it is renewed.
     hold_until: Option<Moment>,
     /// The lease time that renewals ask for.
     ttl: Duration,
     pace: RenewalPace,
-    /// When to renew next. `None` without renewal.
+    /// When the next renewal is due, or `None` if renewal is turned off.
     renew_at: Option<Moment>,
-    /// Whether the lease waits for the task that it was handed to. That task may never be polled
-    /// again, so the lease is not renewed meanwhile.
+    /// Whether the lease has been handed to a task that has not picked it up yet. It is not
+    /// renewed in the meantime, because that task may never be polled again.
     is_untaken: bool,
     /// Set once, when the lease is over.
     loss: Option<LossReason>,
-    /// The time under which the lease is in the schedule of renewals.
+    /// The time at which the lease is listed in the renewal schedule.
     scheduled_at: Option<Moment>,
 }
 
@@ -307,8 +307,8 @@ impl Lease {
         Ok(())
     }
 
-    /// Renews the lease after at most a sixteenth of its ttl from now on. For the `redlock`
-    /// command.
+    /// From now on, renews the lease at intervals of at most a sixteenth of its ttl. This exists
+    /// for the `redlock` command.
     #[doc(hidden)]
     pub fn renew_fast(&self) {
         let Inner { grant, nodes, .. } = &*self.inner;
@@ -338,15 +338,16 @@ impl Lease {
         &self.inner.grant.claim
     }
 
-    /// Returns the remaining validity, if the lease is valid. Changes nothing, so it may be called
-    /// under other locks.
+    /// Returns the remaining validity, or `None` if the lease is over. This has no side effects, so
+    /// it is safe to call while holding other mutexes.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
         let state = self.inner.state.lock();
         let left = state.ends_at().since(now);
         (state.loss.is_none() && !left.is_zero()).then_some(left)
     }
 
-    /// Why the lease is over, if it is. The first call after the deadline ends it.
+    /// Returns why the lease is over, or `None` if it is still valid. The first call after the
+    /// deadline marks the lease as lost.
     pub(crate) fn loss_reason(&self) -> Option<LossReason> {
         self.loss_reason_at(self.inner.nodes.clock.now())
     }
@@ -369,8 +370,8 @@ impl Lease {
         state.loss
     }
 
-    /// Ends the lease for its guard. The error is why it was over before. After this returns, no
-    /// extension or heal is sent.
+    /// Ends the lease on behalf of its guard. If the lease had already been lost, returns the
+    /// reason as the error. No extension or heal is sent after this returns.
     pub(crate) fn release(&self, now: Moment) -> Result<(), LossReason> {
         // Mark the lease as lost if its deadline has passed, so that the release reports the loss.
         self.loss_reason_at(now);
@@ -398,18 +399,20 @@ impl Lease {
         grant.start.after(*at_least).since(nodes.clock.now())
     }
 
-    /// Notes that the guard is gone. False if other readers of this process still need the claim.
+    /// Records that this lease's guard is gone. Returns `false` if other readers in this process
+    /// still need the claim.
     pub(crate) fn leave_claim(&self) -> bool {
         self.inner.grant.holders.leave(self)
     }
 
-    /// When the client began to ask for the claim, which may have been handed over since.
+    /// When the client first asked for the claim. This stays the same across hand-overs.
     pub(crate) fn claimed_at(&self) -> Moment {
         self.inner.grant.claimed_at
     }
 
-    /// Returns the lease that follows this one in the same process, with the same value on the same
-    /// nodes. Readers have it beside this one. `None` if the nodes must be asked.
+    /// Creates a lease for the next task in this process, with the same value on the same nodes. A
+    /// reader holds it alongside this lease instead of after it. Returns `None` if the task has to
+    /// ask the nodes.
     pub(crate) fn successor(&self, options: LockOptions) -> Option<Self> {
         let Inner {
             nodes,
@@ -441,8 +444,8 @@ impl Lease {
         self.new_under_same_claim(next, options)
     }
 
-    /// Returns a further lease under this claim, which no task has taken yet. `None` if the last
-    /// reader has left.
+    /// Creates another lease under this claim, which no task has picked up yet. Returns `None` if
+    /// the last reader has already left.
     fn new_under_same_claim(&self, grant: Grant, options: LockOptions) -> Option<Self> {
         if !grant.holders.join() {
             return None;
@@ -452,12 +455,14 @@ impl Lease {
         Some(next)
     }
 
-    /// Notes that a task has taken this lease after a hand-over. Only then is it renewed.
+    /// Records that a task has picked up this lease after a hand-over. Until then, the lease is not
+    /// renewed.
     pub(crate) fn mark_taken(&self) {
         self.inner.state.lock().is_untaken = false;
     }
 
-    /// Ends the lease once. Returns the reason that came first.
+    /// Ends the lease for `reason`, unless it has already ended. Returns whichever reason came
+    /// first.
     fn end(&self, mut state: MutexGuard<'_, State>, reason: LossReason) -> LossReason {
         if let Some(reason) = state.loss {
             return reason;

@@ -66,16 +66,16 @@ pub struct LockRequest {
     /// The first poll moves the names into `acquiring`.
     wanted: Option<RequestedNames>,
     settings: RequestSettings,
-    /// The acquisition, from the first poll on.
+    /// The future that acquires the lock, created by the first poll.
     acquiring: Option<BoxFuture<'static, Result<Guard, LockError>>>,
 }
 
-/// The names of a request.
+/// The names that a request asks for.
 #[derive(Clone, Debug)]
 pub(crate) enum RequestedNames {
-    /// All of them, or none.
+    /// Lock all of the names, or none of them.
     All(Resource),
-    /// Any one of them.
+    /// Lock any one of the names.
     Any(Vec<String>),
 }
 
@@ -329,7 +329,7 @@ impl fmt::Debug for LockRequest {
 }
 
 impl RequestedNames {
-    /// Returns the names as errors and logs show them.
+    /// Formats the names for errors and logs.
     fn label(&self) -> Cow<'_, str> {
         match self {
             Self::All(resource) => resource.label(),

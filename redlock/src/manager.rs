@@ -24,7 +24,7 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Resource;
 use crate::shared::Shared;
 
-/// How often [`Redlock::close`] and [`Redlock::ready`] look at the nodes' state.
+/// How often [`Redlock::close`] and [`Redlock::ready`] poll the status of the nodes.
 const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A lock manager over N independent nodes. It is cheap to clone, and clones share their
@@ -53,7 +53,7 @@ const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 #[derive(Clone)]
 pub struct Redlock {
     shared: Arc<Shared>,
-    /// The configured `max_ttl`. An observer's limits have zero in its place.
+    /// The configured `max_ttl`. It is kept here because an observer's limits store zero instead.
     max_ttl: Duration,
     /// The `max_hold` of requests that do not set their own.
     max_hold: Option<Duration>,
@@ -294,8 +294,8 @@ impl Redlock {
     }
 }
 
-/// Waits for `condition`, at most `timeout`. True if it was met. It polls, because a
-/// [`Node`](crate::Node) reports its status only when asked.
+/// Waits up to `timeout` for `condition` to hold, and returns whether it did. This has to poll,
+/// because a [`Node`](crate::Node) only reports its status when asked.
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
     let met = async {
         while !condition() {

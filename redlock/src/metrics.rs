@@ -37,7 +37,7 @@ pub(crate) fn record_time_since(name: &'static str, clock: Clock, start: Moment)
     time(name, None, clock.now().since(start));
 }
 
-/// Records a time in a histogram, which may be that of one node.
+/// Records a duration in a histogram, labelled with `node` if one is given.
 pub(crate) fn time(name: &'static str, node: Option<&str>, time: Duration) {
     #[cfg(feature = "metrics")]
     {

@@ -1,4 +1,4 @@
-//! The decisions of the protocol: no I/O, and time only as an argument.
+//! The protocol's decision logic. It does no I/O, and takes the time as an argument.
 //!
 //! The model checker calls the functions that are public here, so it checks the code that runs in
 //! production.

@@ -35,8 +35,8 @@ use crate::lease::Lease;
 use crate::protocol::resource::Claim;
 use crate::round::nodes::Nodes;
 
-/// The longest wait of an attempt for its permit. A future that has one may never be polled again,
-/// so an attempt then runs without.
+/// How long an attempt waits for a permit before it runs without one. The wait is limited because a
+/// future that holds a permit may never be polled again.
 pub(crate) const ATTEMPT_PERMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The lock keys of a resource.
@@ -48,28 +48,28 @@ pub(crate) struct WaitQueue {
     fairness: Fairness,
     pauses: FairnessPauses,
     queues: Mutex<HashMap<Keys, ResourceQueue>>,
-    /// Whether `lock_any` was ever used. Its tasks wait for each release in flight, so every
-    /// release is awaited from then on.
+    /// Whether `lock_any` has ever been used. Its tasks wait for any release that is in flight, so
+    /// from then on every release is awaited.
     has_lock_any: AtomicBool,
 }
 
-/// A release that is sent to the nodes.
+/// Whether the queue waits for the response to a release that is being sent to the nodes.
 #[derive(Clone, Copy)]
 pub(crate) enum ReleaseTracking {
-    /// The queue stays until the response, because tasks may wait for it.
+    /// The queue is kept until the response arrives, because tasks may be waiting for it.
     Awaited,
-    /// No task would wait for the response, so the queue is gone. The usual case.
+    /// No task would wait for the response, so the queue has been removed. This is the usual case.
     Unawaited { held_for: Duration },
 }
 
-/// The queue of one resource. Small, because every held lease has one.
+/// The queue for one resource. It is kept small, because every held lease has one.
 #[derive(Default)]
 struct ResourceQueue {
-    /// The lease of this process, until its guard has ended.
+    /// The lease that this process holds, until its guard is released.
     holder: Option<Lease>,
-    /// When the [fast-path attempt](fast_path) of a task ends at the latest, while it has one.
+    /// The deadline of the [fast-path attempt](fast_path), while one is in progress.
     fast_path_until: Option<Moment>,
-    /// `None` if no task waits and no release is on its way.
+    /// `None` if no task is waiting and no release is in flight.
     waiting: Option<Box<WaitState>>,
 }
 
@@ -79,19 +79,19 @@ struct WaitState {
     waiters: VecDeque<Arc<Waiter>>,
     /// The claim that this process released last. The notices of that release are ignored.
     released: Option<Arc<Claim>>,
-    /// When that release was sent, until a quorum has responded.
+    /// When that release was sent. Cleared once a quorum has responded.
     releasing_since: Option<Moment>,
     /// How long this process held that claim.
     held_for: Duration,
-    /// Subscriptions to releases by other processes, while a task waits for one. Locks work
-    /// without them, but waiters then poll.
+    /// The subscriptions to other processes' releases, kept while a task is waiting for one. Locks
+    /// still work without them, but the waiting tasks then have to poll.
     subscriptions: Vec<Box<dyn Send + Sync>>,
-    /// The latest notice of each node that sends any: the value of a released lock, or the start
-    /// of the subscription.
+    /// The latest notice from each node that sends notices: either the value of a released lock,
+    /// or `None` for the start of the subscription.
     notices: BTreeMap<usize, Option<Vec<u8>>>,
     /// Why the last attempt failed.
     last_error: Option<LockError>,
-    /// When the first task asks the nodes.
+    /// When the first task in the queue should next ask the nodes.
     retry: RetrySchedule,
 }
 
@@ -106,21 +106,22 @@ impl WaitQueue {
         })
     }
 
-    /// Notes a `lease` that was won without waiting in the queue.
+    /// Records a `lease` that was won without waiting in the queue.
     pub(crate) fn record_holder(&self, lease: &Lease) {
         self.with_queue(lease.claim().keys(), |queue| {
             queue.holder = Some(lease.clone());
         });
     }
 
-    /// Returns the newest lease of this process on `keys`, while its claim has a guard.
+    /// Returns this process's newest lease on `keys`, as long as some guard still holds its claim.
     pub(crate) fn holder(&self, keys: &Keys) -> Option<Lease> {
         self.queues.lock().get(keys)?.holder.clone()
     }
 
-    /// Hands the released `lease` over to the first waiting task, with the next token, if it
-    /// `was_valid`. If that is not possible, the caller must release the lease on the nodes, and
-    /// report that to [`on_release_decided`](Self::on_release_decided).
+    /// Hands the released `lease` over to the first waiting task with the next token, provided that
+    /// it `was_valid`, and returns `None`. If no hand-over is possible, the caller must release the
+    /// lease on the nodes, and pass the returned value to
+    /// [`on_release_decided`](Self::on_release_decided).
     pub(crate) fn hand_over(
         &self,
         lease: &Lease,
@@ -170,8 +171,8 @@ impl WaitQueue {
         })
     }
 
-    /// Notes that a quorum has responded to the `release` of `keys`, or no longer can. `listeners`
-    /// other processes wait.
+    /// Called when a quorum has responded to the `release` of `keys`, or can no longer do so.
+    /// `listeners` is the number of other processes that are waiting.
     pub(crate) fn on_release_decided(
         &self,
         keys: &Keys,
@@ -200,9 +201,9 @@ impl WaitQueue {
         wake(first);
     }
 
-    /// Handles a notice of node number `node`: the `value` of a lock on `keys` that was released.
-    /// `None`: a release may have been missed. The lock is free once a quorum of nodes has sent the
-    /// same notice.
+    /// Handles a notice from the node at index `node`. `value` is the value of the released lock on
+    /// `keys`, or `None` if a release may have been missed. The lock counts as free once a quorum
+    /// of nodes has sent the same notice.
     fn on_notice(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
         let now = self.nodes.clock.now();
         let first = self.with_queue(keys, |queue| {
@@ -244,8 +245,8 @@ impl WaitQueue {
         wake(first);
     }
 
-    /// Returns when an attempt that begins `now` is over at the latest. Its task counts as polled
-    /// until then.
+    /// Returns the latest time at which an attempt that starts `now` can end. Until then, its task
+    /// is assumed to be polled.
     fn attempt_deadline(&self, now: Moment) -> Moment {
         let rounds = self.nodes.limits.node_timeout.saturating_mul(2);
         now.after(rounds.saturating_add(ATTEMPT_PERMIT_TIMEOUT))
@@ -283,8 +284,8 @@ impl ResourceQueue {
         self.holder.is_none() && self.fast_path_until.is_none() && self.waiting.is_none()
     }
 
-    /// Gives the first waiting task the successor of `lease`. `None` if that task must ask the
-    /// nodes.
+    /// Gives the successor of `lease` to the first waiting task, and returns that task. Returns
+    /// `None` if the task has to ask the nodes instead.
     fn hand_to_first_waiter(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
         let first = self.waiting.as_ref()?.first_waiter(now)?;
         let waiter = Some(first)
@@ -318,7 +319,8 @@ impl WaitState {
             .or_else(|| self.waiters.front())
     }
 
-    /// Whether `waiter` is a reader, and no polled writer waits before it.
+    /// Whether `waiter` is a reader with no writer ahead of it, ignoring writers whose futures are
+    /// no longer polled.
     fn has_only_readers_ahead(&self, waiter: &Arc<Waiter>, now: Moment) -> bool {
         let mut before = self
             .waiters
@@ -327,7 +329,7 @@ impl WaitState {
         waiter.is_reader() && before.all(|other| other.is_reader() || !other.is_polled(now))
     }
 
-    /// Removes `waiter`. Without waiters, no subscriptions are needed.
+    /// Removes `waiter`, and drops the subscriptions if no waiters are left.
     fn remove(&mut self, waiter: &Arc<Waiter>) {
         self.waiters.retain(|other| !Arc::ptr_eq(other, waiter));
         if self.waiters.is_empty() {

@@ -1,4 +1,4 @@
-//! Randomness, which a simulation can replay.
+//! Random numbers that a simulation can replay.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -9,26 +9,27 @@ use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt, SeedableRng, TryRng};
 
 thread_local! {
-    /// Not `rand::rng()`, which panics if a guard in a `thread_local!` is dropped after it.
+    /// Used instead of `rand::rng()`, which panics if a guard in a `thread_local!` is dropped after
+    /// the generator.
     static THREAD_RNG: Rc<RefCell<StdRng>> = seeded_by_system();
 }
 
 /// A source of randomness for owner values and pauses.
 pub(crate) enum Rng {
-    /// The operating system for owner values, so that a process and its fork draw different ones.
-    /// The thread's generator for pauses.
+    /// Draws owner values from the operating system, so that a process and its fork get different
+    /// ones. Pauses come from the thread's generator.
     System,
     /// One generator for the manager, seeded by a test.
     Seeded(Box<Mutex<StdRng>>),
 }
 
 impl Rng {
-    /// A generator that replays: everything drawn follows from `seed`.
+    /// Creates a reproducible generator whose output depends only on `seed`.
     pub(crate) fn seeded(seed: u64) -> Self {
         Self::Seeded(Box::new(Mutex::new(StdRng::seed_from_u64(seed))))
     }
 
-    /// 20 bytes that no other attempt has.
+    /// Returns 20 random bytes, which make an attempt's value unique.
     pub(crate) fn bytes(&self) -> [u8; 20] {
         let mut bytes = [0; 20];
         // Fall back to the thread's generator if the system's generator fails. That is good enough,
@@ -39,7 +40,7 @@ impl Rng {
         bytes
     }
 
-    /// A time from `min` to `max`.
+    /// Returns a random duration between `min` and `max`, inclusive.
     pub(crate) fn between(&self, min: Duration, max: Duration) -> Duration {
         self.draw(|rng| rng.random_range(min..=max))
     }

@@ -1,7 +1,7 @@
 //! A round: one request to every node, decided as soon as the responses allow it.
 //!
-//! A round is one shared counter, not a future for each node. The waiting task is woken once, at
-//! the decision. Later responses are still recorded.
+//! A round is a single shared counter rather than one future per node, so the waiting task is woken
+//! only once, when the round is decided. Responses that arrive later are still recorded.
 
 pub(crate) mod nodes;
 pub(crate) mod tie;
@@ -22,13 +22,13 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::quorum::{Outcome, Tally, quorum};
 use crate::protocol::resource::holder_id;
 
-/// When waiting for a round ends.
+/// The point up to which a caller waits for a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WaitUntil {
     /// A quorum has agreed, or can no longer be reached.
     Decided,
-    /// The round is decided, and it is known whether rejections alone prevent a quorum. Only then
-    /// is the lease lost, so a round that asks for a held lease waits for this.
+    /// The round is decided, and it is also known whether rejections alone rule out a quorum. A
+    /// lease is lost only if they do, so rounds about a held lease wait for this.
     DecidedWithCause,
     /// Every node has responded.
     Complete,
@@ -38,11 +38,11 @@ pub(crate) enum WaitUntil {
 /// allocation.
 type Responses = SmallVec<[Option<Response>; 1]>;
 
-/// Called once, when a round is decided, even if no task waits. The argument is the number of other
-/// subscribers to a release.
+/// A callback that runs once when the round is decided, even if no task is waiting. For a release,
+/// its argument is the number of other processes that subscribe to the lock.
 pub(crate) type OnDecided = Box<dyn FnOnce(usize) + Send>;
 
-/// Tells whether a request must still be sent to the node with the given number.
+/// Decides whether the request should still be sent to the node at the given index.
 type SendCondition = Box<dyn Fn(usize) -> bool + Send + Sync>;
 
 /// One request to every node, and the responses so far.
@@ -71,8 +71,8 @@ impl State {
         }
     }
 
-    /// Returns how many other processes subscribe to the released lock: the largest number of any
-    /// node.
+    /// Returns how many other processes subscribe to the released lock, taking the largest number
+    /// that any node reports.
     fn max_listeners(&self) -> usize {
         let listeners = |response: &Option<Response>| match response {
             Some(Ok(Reply::Released { listeners })) => *listeners,
@@ -101,7 +101,7 @@ impl Round {
         }
     }
 
-    /// Waits for `until`, at most `limit`. True if it was reached.
+    /// Waits up to `limit` for the round to reach `until`, and returns whether it did.
     async fn wait_until(&self, until: WaitUntil, limit: Duration) -> bool {
         let reached = poll_fn(|cx| {
             let mut state = self.state.lock();
@@ -114,7 +114,7 @@ impl Round {
         tokio::time::timeout(limit, reached).await.is_ok()
     }
 
-    /// Returns a consistent snapshot of the round, which had this time limit.
+    /// Takes a consistent snapshot of the round. `limit` is how long the nodes had to respond.
     fn snapshot(&self, limit: Duration) -> RoundSnapshot {
         let state = self.state.lock();
         RoundSnapshot {
@@ -192,9 +192,10 @@ pub(crate) struct RoundSnapshot {
 }
 
 impl RoundSnapshot {
-    /// Returns the nodes that failed. A silent node counts only if the round timed out, because a
-    /// round that is lost early does not wait for all nodes. Beside a key that never expires, it
-    /// does wait.
+    /// Returns the nodes that failed. A node that has not responded normally counts only if the
+    /// round timed out, because a round that is lost early does not wait for every node. It also
+    /// counts if a minority of nodes has a key that never expires, because the round does wait
+    /// then.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let data = NodeError::new(
@@ -216,7 +217,7 @@ impl RoundSnapshot {
         nodes.names().enumerate().filter_map(failure).collect()
     }
 
-    /// Each node's name and reply. A node without a response has failed.
+    /// Returns each node's name and reply. A node that has not responded is reported as timed out.
     pub(crate) fn replies(
         self,
         nodes: &Nodes,
@@ -251,7 +252,7 @@ impl RoundSnapshot {
         self.errors().filter(|error| error.is_lasting()).count()
     }
 
-    /// Whether so many nodes failed for a lasting reason that no retry can reach a quorum.
+    /// Whether so many nodes have failed permanently that no retry can reach a quorum.
     pub(crate) fn is_permanent_failure(&self) -> bool {
         let nodes = self.responses.len();
         self.permanent_failure_count() > nodes - quorum(nodes)
@@ -262,7 +263,7 @@ impl RoundSnapshot {
         self.holders().filter(|(_, left)| left.is_none()).count()
     }
 
-    /// Whether keys that never expire leave no quorum by themselves.
+    /// Whether keys that never expire are enough by themselves to rule out a quorum.
     pub(crate) fn is_blocked_by_data(&self) -> bool {
         let nodes = self.responses.len();
         self.data_key_count() > nodes - quorum(nodes)
@@ -273,15 +274,15 @@ impl RoundSnapshot {
         self.data_key_count() > 0 && !self.is_blocked_by_data()
     }
 
-    /// Whether keys that never expire leave a quorum only with nodes that have failed or are
-    /// silent. The end of a lease does not help then, but the return of a node does.
+    /// Whether, because of keys that never expire, a quorum would need nodes that have failed or
+    /// not responded. In that case the request has to wait for a node to come back rather than for
+    /// a lease to end.
     pub(crate) fn is_blocked_by_data_and_outage(&self) -> bool {
         let replies = self.responses.iter().flatten().flatten().count();
         self.has_data_on_minority()
             && replies - self.data_key_count() < quorum(self.responses.len())
     }
 
-    /// The tokens of the nodes that granted.
     pub(crate) fn granted_tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {
         self.responses.iter().filter_map(|response| match response {
             Some(Ok(Reply::Granted { token })) => Some(*token),
@@ -289,7 +290,8 @@ impl RoundSnapshot {
         })
     }
 
-    /// The leases of other clients: on each node the holder, and the remaining time if it ends.
+    /// For each node where the lock is held, returns the holder and the key's remaining time, which
+    /// is `None` if it never expires.
     pub(crate) fn holders(&self) -> impl Iterator<Item = (&[u8], Option<Duration>)> {
         self.responses.iter().filter_map(|response| match response {
             Some(Ok(Reply::Held { value, remaining })) => Some((holder_id(value), *remaining)),

@@ -1,4 +1,4 @@
-//! What all handles of a manager share.
+//! The state that all handles of a manager share.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,15 +19,15 @@ use crate::queue::{ATTEMPT_PERMIT_TIMEOUT, FirstReaders, Keys, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
 
-/// Most attempts at a time. With more, a burst of attempts delays all responses past their
-/// timeouts: 1,024 on two cores sometimes did.
+/// Without this limit, a burst of attempts can delay every response past its timeout. That
+/// sometimes happened with 1,024 concurrent attempts on two cores.
 const MAX_CONCURRENT_ATTEMPTS: usize = 256;
 
-/// A quarantine may outlast its announced time by this much, because the node votes only after one
-/// more `INFO`.
+/// How much longer than announced a restart guard may last, because the node only votes again after
+/// one more `INFO`.
 const RESTART_GUARD_LOG_MARGIN: Duration = Duration::from_secs(2);
 
-/// What all handles, guards and requests of one manager share.
+/// The state shared by all handles, guards and requests of one manager.
 pub(crate) struct Shared {
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) queue: Arc<WaitQueue>,
@@ -37,11 +37,12 @@ pub(crate) struct Shared {
     pub(crate) owner: String,
     /// How long `lock` waits by default; `None` waits forever.
     pub(crate) wait: Option<Duration>,
-    /// The largest tokens seen that were ahead of the time of day. Nodes agree on a proposal above
-    /// them in one round trip.
+    /// The largest token seen for each key, if it was ahead of the wall clock. Proposing a token
+    /// above it lets the nodes agree in one round trip.
     largest_tokens: KeyCache<FencingToken>,
     attempt_permits: Semaphore,
-    /// The end of the quarantine that the log has named last.
+    /// The end of the latest restart guard that held up a request. Until then, the wait is not
+    /// logged again.
     restart_guard_logged_until: Mutex<Option<Moment>>,
 }
 
@@ -68,8 +69,8 @@ impl Shared {
         }
     }
 
-    /// Waits for a permit for one attempt, at most `left` and at most a second. Returns `None`
-    /// after that: the attempt then runs without a permit.
+    /// Waits for a permit to make one attempt, for no longer than `left` or one second. Returns
+    /// `None` on timeout, in which case the attempt runs without a permit.
     pub(crate) async fn acquire_attempt_permit(
         &self,
         left: Option<Duration>,
@@ -89,7 +90,8 @@ impl Shared {
             .ok()
     }
 
-    /// Returns a claim on `keys` with a unique value, which names `owner` or else the manager's.
+    /// Creates a claim on `keys` with a unique value. The value starts with `owner`, or by default
+    /// with the manager's owner label.
     pub(crate) fn new_claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
         let value = owner_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
         let life = self.nodes.limits.long_counter_ttl();
@@ -106,8 +108,8 @@ impl Shared {
         self.queue.holder(keys).is_some_and(is_its_value)
     }
 
-    /// Logs why locks wait, if some of the nodes that have failed wait out the restart guard. Each
-    /// such time gets one line.
+    /// Logs that requests are waiting, if any of the failed nodes is still under the restart guard.
+    /// Each such period is logged only once.
     pub(crate) fn log_restart_guard_wait(&self, failures: &[NodeFailure]) {
         let remaining = |failure: &NodeFailure| match failure.cause {
             Cause::Quarantined { remaining } => Some(remaining),
@@ -126,9 +128,9 @@ impl Shared {
         }
     }
 
-    /// Proposes the top of `range` tokens, all above `floor`. It follows the time of day in
-    /// microseconds, so tokens grow even if nodes lose their counters. It is above all tokens seen,
-    /// so that nodes agree.
+    /// Proposes the highest of `range` consecutive tokens, all above `floor`. The proposal follows
+    /// the wall clock in microseconds, so that tokens keep growing even if the nodes lose their
+    /// counters. It is also above every token seen so far, so that the nodes agree on it.
     pub(crate) fn propose_token(&self, keys: &[String], floor: u64, range: u32) -> FencingToken {
         let range = u64::from(range);
         let first = self.nodes.clock.unix_micros().max(floor + 1).min(MAX_TOKEN);
@@ -143,8 +145,9 @@ impl Shared {
             .unwrap_or(first)
     }
 
-    /// Notes a granted `token`, unless the time of day has passed it. Then the next proposal is
-    /// larger anyway. If the clock is set back, the counters on the nodes still raise it.
+    /// Remembers a granted `token`, unless the wall clock has already passed it, in which case the
+    /// next proposal will be larger anyway. If the clock is later set back, the counters on the
+    /// nodes still raise the token.
     pub(crate) fn remember_token(&self, keys: &[String], token: FencingToken) {
         if token.get() < self.nodes.clock.unix_micros() {
             return;
@@ -155,9 +158,9 @@ impl Shared {
         });
     }
 
-    /// Sends the release of a lease's `claim` to every node. If `keep` is not zero, the keys expire
-    /// after it. It is retried for `max_ttl`, or longer if the keys may be `prolonged` beyond that.
-    /// Returns at once and needs no runtime.
+    /// Sends a release for `claim` to every node. If `keep` is not zero, the keys expire after that
+    /// time instead of being deleted. The release is retried for `max_ttl`, or for `prolonged` if
+    /// the keys may live that much longer. Returns immediately, and does not need a runtime.
     pub(crate) fn send_release(
         &self,
         claim: &Arc<Claim>,
@@ -177,7 +180,8 @@ impl Shared {
 }
 
 impl Drop for Shared {
-    /// Waits for the responses to releases, so that a program that ends now leaves no key.
+    /// Waits for the nodes to respond to pending releases, so that a program that exits now leaves
+    /// no keys behind.
     fn drop(&mut self) {
         self.renewals.close();
         self.nodes.flush_releases();

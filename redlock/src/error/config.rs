@@ -1,4 +1,4 @@
-//! Mistakes in settings.
+//! Errors in the configuration.
 
 use std::time::Duration;
 

@@ -53,7 +53,7 @@ pub enum Cause {
     Protocol,
 }
 
-/// What this crate knows about a failure beyond its [`Cause`]. Code decides by this, and never by
+/// What this crate knows about a failure beyond its [`Cause`]. Code must branch on this, never on
 /// the text of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(
@@ -61,7 +61,7 @@ pub enum Cause {
     allow(dead_code, reason = "only clusters or Sentinels have some kinds")
 )]
 pub(crate) enum FailureKind {
-    /// The cause says everything that code needs.
+    /// The [`Cause`] alone tells the code all it needs to know.
     #[default]
     Other,
     /// The user may not use a key of the request.
@@ -74,9 +74,9 @@ pub(crate) enum FailureKind {
     WrongSlots,
     /// A Sentinel does not know the service.
     UnknownService,
-    /// The server belongs to another cluster than the client's.
+    /// The server belongs to a different cluster from the one that the client uses.
     ForeignCluster,
-    /// The node waits out the restart guard because of a failover, rather than a restart.
+    /// The node is under the restart guard because of a failover rather than a restart.
     RecentFailover,
     /// The primary has neither a majority of the Sentinels nor a replica.
     CutOff,
@@ -105,7 +105,7 @@ impl NodeFailure {
         }
     }
 
-    /// The failure of a node whose response does not fit the request.
+    /// Creates the failure for a node whose response does not match the request.
     pub(crate) fn unexpected(node: &str, response: &impl fmt::Debug) -> Self {
         Self {
             node: node.to_owned(),
@@ -115,12 +115,13 @@ impl NodeFailure {
         }
     }
 
-    /// Whether the node waits out the restart guard after a start, and not after a failover.
+    /// Whether the node is under the restart guard because it started, rather than because of a
+    /// failover.
     pub(super) fn has_just_started(&self) -> bool {
         matches!(self.cause, Cause::Quarantined { .. }) && self.kind != FailureKind::RecentFailover
     }
 
-    /// Returns the cause and the detail, for people.
+    /// Formats the cause and the detail for a message.
     pub(crate) fn reason(&self) -> String {
         let cause = describe_cause(&self.cause, self.kind);
         match self.detail.as_str() {
@@ -136,7 +137,8 @@ impl fmt::Display for NodeFailure {
     }
 }
 
-/// Returns the text of `cause`. Its own text would call a failover a start.
+/// Describes `cause`, with a special case for failovers, which its `Display` text would report as a
+/// recent start.
 fn describe_cause(cause: &Cause, kind: FailureKind) -> String {
     match (cause, kind) {
         (Cause::Quarantined { remaining }, FailureKind::RecentFailover) => {
@@ -157,8 +159,8 @@ pub fn join_failures(failures: &[NodeFailure]) -> String {
     join_reasons(reasons)
 }
 
-/// Joins pairs of a server and a reason into one line. Servers with the same reason share it:
-/// `a, b: timeout; c: replica`.
+/// Joins pairs of a server and a reason into one line, grouping the servers that have the same
+/// reason: `a, b: timeout; c: replica`.
 pub fn join_reasons(
     reasons: impl IntoIterator<Item = (impl fmt::Display, impl fmt::Display)>,
 ) -> String {
@@ -208,7 +210,7 @@ impl NodeError {
         }
     }
 
-    /// The same failure for a request that was not sent because of it.
+    /// Returns the same error for a request that it prevented from being sent.
     pub(crate) fn into_unsent(self) -> Self {
         Self {
             sent: false,
@@ -216,7 +218,7 @@ impl NodeError {
         }
     }
 
-    /// The same failure for a request that the node may have got earlier.
+    /// Returns the same error for a request that may have reached the node earlier.
     pub(crate) fn into_sent(self) -> Self {
         Self { sent: true, ..self }
     }
@@ -231,7 +233,7 @@ impl NodeError {
         }
     }
 
-    /// The same failure, with a sentence on what to change.
+    /// Appends advice on what to change to the error's detail.
     pub(crate) fn with_advice(self, advice: &str) -> Self {
         let detail = format!("{}; {advice}", self.detail);
         Self { detail, ..self }

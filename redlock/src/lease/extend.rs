@@ -1,4 +1,5 @@
-//! Extends a lease by a quorum. Only then gives it back to nodes that had lost it.
+//! Extends a lease on a quorum, and only then *heals* the nodes that had lost it by restoring its
+//! keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use crate::protocol::quorum::{Outcome, quorum};
 use crate::protocol::renewal::retry_pause;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
 
-/// An extension by a quorum.
+/// An extension that a quorum has confirmed.
 pub(super) struct Extension {
     pub(super) round: Arc<Round>,
     ttl: Duration,
@@ -23,9 +24,9 @@ pub(super) struct Extension {
 }
 
 impl Lease {
-    /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value,
-    /// within the old validity. The round takes at most `limit`, and `extra` while connections come
-    /// up.
+    /// Extends the lease in one round. This succeeds if a quorum of all nodes confirms that it
+    /// still holds the value before the old validity runs out. The round may take up to `limit`,
+    /// plus `extra` while connections come up.
     pub(super) async fn run_extension(
         &self,
         ttl: Duration,
@@ -103,7 +104,7 @@ impl Lease {
         self.is_valid().then(ask)
     }
 
-    /// Moves the deadline, and plans the next renewal.
+    /// Pushes back the deadline, and schedules the next renewal.
     fn apply_extension(&self, extension: &Extension) {
         let mut state = self.inner.state.lock();
         state.deadline = state.deadline.max(extension.deadline);
@@ -113,7 +114,8 @@ impl Lease {
         }
     }
 
-    /// Ends every lease under the claim, because no quorum holds it. Returns why this one ended.
+    /// Ends every lease under this claim, because a quorum no longer holds it. Returns the reason
+    /// why this lease ended.
     pub(super) fn lose_claim(&self) -> LossReason {
         for other in self.other_readers() {
             other.end(other.inner.state.lock(), LossReason::Quorum);
@@ -121,15 +123,16 @@ impl Lease {
         self.end(self.inner.state.lock(), LossReason::Quorum)
     }
 
-    /// Starts a [`heal`](Self::heal), because the caller need not wait for the slowest node.
+    /// Runs [`heal`](Self::heal) in the background, so that the caller does not have to wait for
+    /// the slowest node.
     pub(super) fn heal_in_background(&self, extended: Arc<Round>) {
         let lease = self.clone();
         let healing = async move { lease.heal(&extended).await };
         background::spawn(self.inner.nodes.clock, healing);
     }
 
-    /// Gives the lease to the nodes that lack it, once every node has responded to the extension or
-    /// the node timeout is over. Healed nodes count in the next extension.
+    /// Restores the lease on the nodes that lack it, once every node has responded to the extension
+    /// or the node timeout has passed. The healed nodes count towards the next extension's quorum.
     pub(super) async fn heal(&self, extended: &Round) {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
@@ -172,12 +175,13 @@ impl Lease {
         }
     }
 
-    /// Returns a test of whether the node with a given number may be healed.
+    /// Returns a predicate that tells whether the node at a given index may be healed.
     ///
-    /// A restarted node may have forgotten a grant that another client still counts, until its
-    /// restart guard ends. The next renewal could rest on the healed node, and let the key expire
-    /// on the node that this client still needs. So the quorum that has just extended the lease
-    /// must keep the keys until the guard has ended.
+    /// Until its restart guard ends, a restarted node may have forgotten a grant that another
+    /// client is still counting on. If we healed that node, the next renewal could rely on it, and
+    /// let the key expire on a node where this client still needs it. Healing is therefore safe
+    /// only if the quorum that has just extended the lease keeps the keys until the restart guard
+    /// ends.
     fn heal_safety_check(&self) -> impl Fn(usize) -> bool + Send + Sync + use<> {
         let nodes = &self.inner.nodes;
         let kept = nodes
@@ -198,8 +202,8 @@ impl Lease {
         }
     }
 
-    /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has
-    /// taken the lease. Plans the retry.
+    /// If a renewal is due, schedules its retry and returns how long the renewal may take. Returns
+    /// `None` if no renewal is due, or if no task has picked up the lease yet.
     pub(super) fn start_renewal_if_due(&self) -> Option<Duration> {
         let now = self.inner.nodes.clock.now();
         let mut state = self.inner.state.lock();
@@ -223,7 +227,8 @@ impl Lease {
         Some(left.min((left / 3).max(self.inner.nodes.limits.node_timeout)))
     }
 
-    /// Renews the lease once, in at most `limit`. Returns the round, for [`heal`](Self::heal).
+    /// Renews the lease once, taking no longer than `limit`. On success, returns the round to pass
+    /// to [`heal`](Self::heal).
     pub(super) async fn renew(&self, limit: Duration) -> Option<Arc<Round>> {
         let ttl = self.inner.state.lock().ttl;
         match self.run_extension(ttl, limit, self.validity()).await {
@@ -243,7 +248,7 @@ impl Lease {
         }
     }
 
-    /// Returns the leases of other readers that a renewal for `ttl` serves too.
+    /// Returns the leases of the other readers that a renewal for `ttl` also extends.
     fn readers_renewed_together(&self, ttl: Duration, now: Moment) -> Vec<Self> {
         let mut others = self.other_readers();
         others.retain(|other| {

@@ -1,4 +1,4 @@
-//! What a lease begins with.
+//! The initial data of a lease, and the guards that hold its claim.
 
 use std::sync::Arc;
 
@@ -9,19 +9,19 @@ use crate::protocol::fencing::{FencingToken, TokenRange};
 use crate::protocol::limits::Access;
 use crate::protocol::resource::Claim;
 
-/// The result of a won round, or of a hand-over.
+/// What a task receives when it wins a round or is handed a lease.
 #[derive(Clone)]
 pub(crate) struct Grant {
     pub(crate) claim: Arc<Claim>,
     /// The length of the key prefix in the claim's keys.
     pub(crate) prefix_len: usize,
-    /// When the client began to send the request for the claim.
+    /// When the client started sending the request for the claim.
     pub(crate) claimed_at: Moment,
-    /// The same, or when the lease was handed over.
+    /// When this lease started: the same as `claimed_at`, or the time of the hand-over.
     pub(crate) start: Moment,
     pub(crate) deadline: Moment,
     pub(crate) token: FencingToken,
-    /// The reserved tokens, for the leases that follow in this process.
+    /// The tokens reserved for later leases in this process.
     pub(crate) range: TokenRange,
     /// Whether other processes wanted the lock when it was asked for.
     pub(crate) was_contended: bool,
@@ -40,7 +40,7 @@ pub(crate) enum ClaimHolders {
 }
 
 impl ClaimHolders {
-    /// Returns the one holder of a claim that was just won.
+    /// Returns the holders of a newly won claim, which has exactly one guard.
     pub(crate) fn for_new_claim(access: Access, range: TokenRange) -> Self {
         match access {
             Access::Exclusive => Self::Writer,
@@ -62,25 +62,26 @@ impl ClaimHolders {
         }
     }
 
-    /// Returns the range that says how long further readers may join without asking the nodes.
+    /// Returns the token range that determines how long more readers may join without asking the
+    /// nodes.
     pub(super) fn token_range(&self) -> Option<TokenRange> {
         self.readers().map(Readers::token_range)
     }
 
-    /// Counts a further guard. False if the last reader has left, because the claim is then
-    /// released.
+    /// Counts one more guard. Returns `false` if the last reader has already left, because that
+    /// releases the claim.
     pub(super) fn join(&self) -> bool {
         self.readers().is_none_or(Readers::join)
     }
 
-    /// Notes the lease of a guard that is counted already.
+    /// Records the lease of a guard that has already been counted.
     pub(super) fn register(&self, lease: &Lease) {
         if let Some(readers) = self.readers() {
             readers.register(lease);
         }
     }
 
-    /// Counts the guard of `lease` as gone. True if it was the last one.
+    /// Removes the guard of `lease` from the count, and returns whether it was the last one.
     pub(super) fn leave(&self, lease: &Lease) -> bool {
         self.readers().is_none_or(|readers| readers.leave(lease))
     }

@@ -1,10 +1,11 @@
-//! Brings the renewal of a new lease forward while some node lacks it.
+//! Renews a new lease early if some of the nodes do not have it.
 //!
-//! A lease on a bare quorum is lost if one of its nodes fails. The other nodes were often taken or
-//! unreachable only for a moment, and a renewal heals them.
+//! A lease that is held on exactly a quorum is lost as soon as one of those nodes fails. The other
+//! nodes were often locked or unreachable only briefly, and a renewal *heals* them by restoring the
+//! key.
 //!
-//! NOTE: these nodes must not be healed without a renewal. Another client may have had the lock
-//! meanwhile, and a healed node could complete a quorum that hides this loss.
+//! NOTE: these nodes must not be healed without a renewal. Another client may have held the lock in
+//! the meantime, and a healed node could complete a quorum that hides this loss.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +18,14 @@ use crate::node::{ConnectionState, Reply};
 use crate::round::nodes::Nodes;
 use crate::round::{Round, RoundSnapshot};
 
-/// The first and shortest pause. Most responses have arrived by then, and short leases have ended.
+/// The delay before the first check, and the minimum between checks. By then, most responses have
+/// arrived and short leases have ended.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// After this time, renewals are no longer brought forward.
+/// Renewals are only brought forward while the claim is younger than this.
 const EARLY_RENEWAL_PERIOD: Duration = Duration::from_secs(5);
 
-/// The nodes that may lack a claim. All leases of the claim share them, so that one early renewal
-/// serves all readers.
+/// The nodes that may not hold a claim. All leases of the claim share this list, so that one early
+/// renewal serves all readers.
 pub(crate) struct MissingNodes {
     state: Mutex<State>,
 }
@@ -41,8 +43,8 @@ struct MissingNode {
 }
 
 impl MissingNodes {
-    /// Returns the nodes that had not granted the claim when `round` was won with `snapshot`, if
-    /// there are any.
+    /// Collects the nodes that had not yet granted the claim in the `snapshot` that won `round`.
+    /// Returns `None` if every node had.
     pub(crate) fn from_round(
         round: &Arc<Round>,
         snapshot: &RoundSnapshot,
@@ -64,13 +66,14 @@ impl MissingNodes {
         Some(Arc::new(Self { state }))
     }
 
-    /// Returns when to check the nodes next; `None` if no node is left.
+    /// Returns when to check the nodes next, or `None` if none are missing any more.
     pub(super) fn next_check_at(&self) -> Option<Moment> {
         let state = self.state.lock();
         (!state.nodes.is_empty()).then_some(state.due)
     }
 
-    /// Returns the nodes that still lack a claim of this `age`, if a check is due. Plans the next.
+    /// If a check is due, schedules the next one and returns the nodes that still lack the claim.
+    /// `age` is the age of the claim.
     fn recheck_if_due(&self, now: Moment, age: Duration) -> Vec<MissingNode> {
         let mut state = self.state.lock();
         if state.due > now {
@@ -104,7 +107,8 @@ impl MissingNode {
 }
 
 impl Lease {
-    /// Notes that `round` asks the nodes that match `is_asked` to hold the claim.
+    /// Records `round` as the latest one that asked for the claim on the nodes that match
+    /// `is_asked`.
     pub(super) fn record_round(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
         let Some(missing_nodes) = &self.inner.grant.missing_nodes else {
             return;
@@ -119,8 +123,8 @@ impl Lease {
         }
     }
 
-    /// Makes the renewal due now, if a check finds a reachable node that lacks the lease. A lease
-    /// without renewal stays as it is.
+    /// Makes the renewal due immediately if a check finds a reachable node without the lease. Does
+    /// nothing if renewal is turned off.
     pub(super) fn renew_early_for_missing_nodes(&self) {
         let nodes = &self.inner.nodes;
         let now = nodes.clock.now();

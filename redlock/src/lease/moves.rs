@@ -1,4 +1,4 @@
-//! Checks the leases when a node has moved to another primary, which may lack their keys.
+//! Rechecks the leases after a node has switched to a new primary, which may not have their keys.
 
 use std::time::Duration;
 
@@ -7,8 +7,9 @@ use crate::node::{CONFIRMATION, Request};
 use crate::round::WaitUntil;
 
 impl Lease {
-    /// Ends the lease if no quorum holds it. Otherwise lets it be renewed as soon as the new
-    /// primary accepts that, because the key there may lack the latest renewals.
+    /// Ends the lease if a quorum no longer holds it. Otherwise schedules a renewal for as soon as
+    /// the new primary will accept one, because the key on that server may have missed the latest
+    /// renewals.
     pub(super) async fn check_after_primary_change(self) {
         let check = Request::check(self.claim(), self.inner.grant.range.top);
         let Some(round) = self.send_unless_over(&check) else {

@@ -1,8 +1,8 @@
-//! The renewals of a manager that wait for their responses.
+//! Tracks a manager's renewals that are still waiting for responses.
 //!
-//! A retry beside an open round finds nodes that have come back, and asks for spare connections. On
-//! nodes that are only slow it adds load, so few such retries are made, however many leases are
-//! due.
+//! Retrying while an earlier round is still open finds nodes that have come back, and asks for
+//! spare connections. But it also adds load to nodes that are merely slow, so such retries are
+//! rate-limited, no matter how many leases are due.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -15,12 +15,13 @@ use crate::protocol::renewal::retry_pause;
 pub(super) struct RenewalsInFlight {
     /// The number of open rounds, by the id of their lease.
     counts: HashMap<u64, usize>,
-    /// When the last retry began beside an open round.
+    /// When a retry last started while an earlier round of its lease was still open.
     overlapped_at: Option<Moment>,
 }
 
 impl RenewalsInFlight {
-    /// Counts a renewal of `lease`. False if it must be left out.
+    /// Counts a new renewal of `lease` as in flight. Returns `false` if the renewal must be
+    /// skipped.
     pub(super) fn try_start(&mut self, lease: &Lease, now: Moment) -> bool {
         let count = self.counts.entry(lease.inner.id).or_default();
         if *count > 0 {

@@ -15,7 +15,7 @@ use crate::protocol::fencing::TokenRange;
 use crate::protocol::limits::LockOptions;
 use crate::round::Round;
 
-/// The guards of a shared claim.
+/// The guards of the readers that share one claim.
 pub(crate) struct Readers {
     // NOTE: never lock this mutex while holding the state of a lease. `validity` locks them in the
     // opposite order.
@@ -23,18 +23,20 @@ pub(crate) struct Readers {
 }
 
 struct State {
-    /// A guard counts before its lease exists, so that the claim is not released meanwhile.
+    /// The number of guards. A guard is counted before its lease exists, so that the claim cannot
+    /// be released in between.
     guards: usize,
     /// The leases of the guards, by id.
     leases: BTreeMap<u64, Weak<Inner>>,
-    /// Open for a moment after the nodes have admitted a reader.
+    /// Stays open for a short time after the nodes admit a reader. While it is open, more readers
+    /// can join without asking the nodes.
     range: TokenRange,
-    /// Whether the last reader that asked the nodes was rejected, because a writer may wait.
+    /// Whether the last reader to ask the nodes was turned away because a writer may be waiting.
     is_wanted: bool,
 }
 
 impl Readers {
-    /// Returns the one reader of a claim that was just won.
+    /// Creates the state for a newly won claim, which has one reader.
     pub(super) fn new(range: TokenRange) -> Self {
         let state = State {
             guards: 1,
@@ -72,7 +74,7 @@ impl Readers {
         state.guards == 0
     }
 
-    /// Returns the remaining validity of the newest lease that has some.
+    /// Returns the remaining validity of the newest lease that is still valid.
     fn validity(&self, now: Moment) -> Option<Duration> {
         self.state
             .lock()
@@ -102,12 +104,12 @@ impl Lease {
         others.collect()
     }
 
-    /// Returns a lease under this claim for a reader that comes late. It must be
-    /// [confirmed](Self::confirm_late_reader) before it is used. `None` if the reader needs a claim
-    /// of its own.
+    /// Creates a lease under this claim for a reader that arrives late. The lease must be
+    /// [confirmed](Self::confirm_late_reader) before it is used. Returns `None` if the reader needs
+    /// its own claim.
     ///
-    /// The reader gets the token of the claim. That is above the token of every earlier writer,
-    /// because no writer has had the lock while one of the leases was valid.
+    /// The reader gets the claim's token. That token is still larger than every earlier writer's,
+    /// because no writer can have held the lock while one of the claim's leases was valid.
     pub(crate) fn lease_for_late_reader(
         &self,
         options: LockOptions,
@@ -128,21 +130,21 @@ impl Lease {
         self.new_under_same_claim(late, options)
     }
 
-    /// Extends the lease of a late reader to its ttl, which shows that a quorum still lists the
+    /// Extends a late reader's lease to its full ttl, which proves that a quorum still lists the
     /// claim. The round may take `extra` longer while connections come up.
     pub(crate) async fn confirm_late_reader(&self, extra: Duration) -> Result<(), ExtendError> {
         let ttl = self.inner.state.lock().ttl;
         let limit = self.inner.nodes.limits.round_timeout(ttl);
         let extension = self.run_extension(ttl, limit, extra).await?;
-        // Restore the key on nodes that have lost it. Periodic renewals normally do that. But
-        // readers that overlap can keep the lock for long, while each of them leaves before its
-        // first renewal is due.
+        // Restore the key on nodes that have lost it. Periodic renewals normally do this, but
+        // overlapping readers can hold the lock for a long time without any of them staying until
+        // its first renewal.
         self.heal_in_background(extension.round);
         Ok(())
     }
 
-    /// Notes that no writer waits. For a moment, further readers then join without asking the
-    /// nodes.
+    /// Records that no writer is waiting, which lets more readers join for a short time without
+    /// asking the nodes.
     pub(crate) fn admit_readers(&self) {
         let Inner { grant, nodes, .. } = &*self.inner;
         if let Some(readers) = grant.holders.readers() {
@@ -153,21 +155,23 @@ impl Lease {
         }
     }
 
-    /// Notes that a writer may wait for the readers of this claim.
+    /// Records that a writer may be waiting for this claim's readers to finish.
     pub(crate) fn record_waiting_writer(&self) {
         if let Some(readers) = self.inner.grant.holders.readers() {
             readers.state.lock().is_wanted = true;
         }
     }
 
-    /// Whether a writer was [noted](Self::record_waiting_writer), and no reader was admitted since.
+    /// Whether a waiting writer has been [recorded](Self::record_waiting_writer) since a reader was
+    /// last admitted.
     pub(crate) fn is_wanted_by_writer(&self) -> bool {
         let readers = self.inner.grant.holders.readers();
         readers.is_some_and(|readers| readers.state.lock().is_wanted)
     }
 
-    /// Asks the nodes whether they still list the claim, for a reader that leaves before the others
-    /// and so sends no release. `None` if it is the last one, or they have just admitted a reader.
+    /// Asks the nodes whether they still list the claim. A reader that leaves before the others
+    /// needs this because it sends no release. Returns `None` if this is the last reader, or if the
+    /// nodes have just admitted one.
     pub(crate) fn verify_before_leaving(&self) -> Option<Arc<Round>> {
         let Inner { grant, nodes, .. } = &*self.inner;
         let state = grant.holders.readers()?.state.lock();

@@ -1,7 +1,7 @@
-//! The task of a manager that renews leases, and notices when one is over.
+//! The background task that renews a manager's leases and notices when they expire.
 //!
-//! One schedule serves every lease. Each lease is in it at most once. The task starts with the
-//! first lease, and ends with the manager.
+//! All leases share one schedule, which lists each of them at most once. The task starts with the
+//! first lease, and stops when the manager is dropped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,13 +20,14 @@ use crate::clock::{Clock, Moment};
 /// Timers stop while a computer sleeps, so the task checks the clock at least this often while
 /// there are leases.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Most renewals at a time. After a stall all leases are due at once, and more requests would not
-/// get responses sooner.
+/// After a stall, every lease is due at once. Renewals are limited because sending more requests
+/// would not make the responses arrive any sooner.
 const MAX_CONCURRENT_RENEWALS: usize = 1024;
-/// Shortest sleep of the task, so that leases which are due together are renewed in one call.
+/// The task sleeps at least this long, so that leases that fall due close together are renewed in
+/// one call.
 const RENEWAL_BATCH_WINDOW: Duration = Duration::from_millis(4);
 
-/// When the leases of a manager are due.
+/// The renewal schedule for all leases of a manager.
 pub(crate) struct Renewals {
     clock: Clock,
     schedule: Mutex<Schedule>,
@@ -39,7 +40,8 @@ pub(crate) struct Renewals {
 struct Schedule {
     due: BTreeMap<(Moment, u64), Lease>,
     task: Option<AbortHandle>,
-    /// When the task wakes by itself. Leases that are due later need not wake it.
+    /// When the task will next wake up on its own. A lease that is due after that does not need to
+    /// wake it.
     wakes_at: Option<Moment>,
 }
 
@@ -53,8 +55,8 @@ impl Renewals {
         })
     }
 
-    /// Schedules the next check of `lease`, unless it is over. Starts the task if there is none: it
-    /// ends with its runtime.
+    /// Schedules the next check of `lease`, unless the lease is over. Also starts the task if it is
+    /// not running, which can happen again because the task ends with its runtime.
     pub(crate) fn schedule(self: &Arc<Self>, lease: &Lease) {
         let mut schedule = self.schedule.lock();
         // Compute the due time while the schedule is locked. Otherwise a lease that ends now could
@@ -80,7 +82,7 @@ impl Renewals {
         }
     }
 
-    /// Returns leases that are valid, at most `most`.
+    /// Returns up to `most` of the leases that are still valid.
     pub(crate) fn valid_leases(&self, most: usize) -> Vec<Lease> {
         let now = self.clock.now();
         self.schedule
@@ -111,10 +113,11 @@ impl Renewals {
         Some(lease)
     }
 
-    /// Returns how long the task may sleep; `None` if there is no lease and no planned wake-up.
+    /// Returns how long the task may sleep, or `None` if there are no leases and no planned
+    /// wake-up.
     ///
-    /// The task keeps a planned wake-up although its lease has ended. Otherwise each of many short
-    /// leases would find the task without a plan, and wake it.
+    /// A planned wake-up is kept even after its lease has ended. Otherwise, in a run of short
+    /// leases, each one would find no wake-up planned and have to wake the task.
     fn plan_sleep(&self) -> Option<Duration> {
         let now = self.clock.now();
         let mut schedule = self.schedule.lock();

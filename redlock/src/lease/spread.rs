@@ -1,9 +1,9 @@
-//! Gives the key of a long `hold_at_least` to every reachable node, before the release.
+//! Copies the key to every reachable node before a lock with a long `hold_at_least` is released.
 //!
-//! When clients race, the winner often gets only two nodes of three, because a loser has the third
-//! for a moment. If one of the two restarts later, a quorum lacks the key. The restart guard does
-//! not help, because it lasts only as long as a lease. Renewals would heal the third node, but a
-//! short job ends before its first renewal.
+//! When clients race, the winner often gets only two of three nodes, because a loser briefly holds
+//! the third. If one of those two later restarts, a quorum no longer has the key. The restart guard
+//! does not help, because it only lasts as long as a lease. A renewal would heal the third node,
+//! but a short job ends before its first renewal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,18 +17,18 @@ use crate::round::nodes::CONNECT_GRACE_PERIOD;
 
 /// How often to check whether another client has left a node.
 const RIVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A heal can lose against the attempt of another client, so it is retried. But a full node rejects
-/// every heal.
+/// A heal is retried because it can lose a race with another client's attempt. The retries are
+/// limited because a full node rejects every heal.
 const MAX_HEALS: usize = 3;
 
-/// What a key on one node needs. The more urgent need is the greater one.
+/// What to do about the key on one node. The variants are ordered from least to most urgent.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum KeyAction {
     /// The key lasts long enough, or holds something that outlasts every lease.
     Nothing,
     /// Another client's attempt has the key, and releases it or lets it expire.
     Wait,
-    /// The key is missing, or ends with the lease.
+    /// The key is missing, or would expire together with the lease.
     Heal,
 }
 
@@ -38,8 +38,9 @@ impl Lease {
         self.remaining_min_hold() > self.inner.nodes.limits.max_ttl
     }
 
-    /// Waits until every reachable node keeps the keys for the time of `hold_at_least`, at most
-    /// `max_ttl`. Public for the `redlock` command, which can wait longer than a release does.
+    /// Waits up to `max_ttl` until every reachable node will keep the keys for the whole
+    /// `hold_at_least`. This is public for the `redlock` command, which can afford to wait longer
+    /// than a release does.
     #[doc(hidden)]
     pub async fn spread(&self) {
         tokio::select! {
@@ -72,7 +73,8 @@ impl Lease {
         }
     }
 
-    /// Inspects the keys on all nodes that respond within `limit`.
+    /// Inspects the keys on all nodes that respond within `limit`, and returns the most urgent
+    /// action that any of them needs.
     async fn most_urgent_action(&self, limit: Duration) -> KeyAction {
         let nodes = &self.inner.nodes;
         let keys = Arc::clone(self.claim().keys());

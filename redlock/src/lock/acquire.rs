@@ -13,7 +13,8 @@ use crate::error::LockError;
 use crate::protocol::resource::Resource;
 use crate::shared::Shared;
 
-/// Acquires `resource` for a request that began at `start`. `label` stands for it in errors.
+/// Acquires `resource` for a request that was made at `start`. Errors refer to the resource as
+/// `label`.
 pub(super) async fn acquire(
     shared: &Arc<Shared>,
     resource: &Resource,

@@ -1,7 +1,8 @@
 //! Acquires any one of several names. Each name is an ordinary lock.
 //!
-//! The client chooses the name, because nodes that chose would split their votes. It makes one
-//! attempt at a time, and finishes it before it takes a lease that was handed over.
+//! The client chooses the name, because if each node chose for itself, they would split their
+//! votes. The client makes one attempt at a time, and finishes that attempt before it accepts a
+//! lease that was handed over.
 
 use std::sync::Arc;
 
@@ -19,8 +20,8 @@ use crate::protocol::alternatives::validate_alternatives;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
-/// Acquires one of `names` for a request that began at `start`. `label` stands for all of them in
-/// errors.
+/// Acquires one of `names` for a request that was made at `start`. Errors refer to the whole list
+/// as `label`.
 pub(super) async fn acquire(
     shared: &Arc<Shared>,
     names: &[String],
@@ -29,7 +30,7 @@ pub(super) async fn acquire(
     start: Moment,
 ) -> Result<Guard, LockError> {
     let mut names = validate_alternatives(names, &shared.prefix)?;
-    // Begin at a random name, so that concurrent clients seldom ask for the same one.
+    // Start at a random name, so that concurrent clients rarely ask for the same one.
     let first = shared
         .nodes
         .rng
@@ -53,8 +54,8 @@ pub(super) async fn acquire(
     }
 }
 
-/// Makes one attempt for each name, until one succeeds. Stops at a failure that concerns all names,
-/// and returns only that one.
+/// Tries each name once, until an attempt succeeds. If a failure would affect every name, stops
+/// there and returns only that failure.
 async fn try_each_name<'a>(choices: &[Acquisition<'a>]) -> Result<Guard, Vec<FailedChoice<'a>>> {
     let mut tried = Vec::new();
     for &choice in choices {

@@ -25,29 +25,30 @@ use crate::round::tie::Tie;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
 use crate::shared::Shared;
 
-/// What the attempts of a request ask for.
+/// The keys and options that every attempt to lock one resource uses.
 #[derive(Clone, Copy)]
 pub(super) struct Acquisition<'a> {
     pub(super) shared: &'a Arc<Shared>,
     pub(super) name: &'a str,
     pub(super) keys: &'a Keys,
     pub(super) options: LockOptions,
-    /// The owner, if it is not the manager's.
+    /// The request's own owner label, if it overrides the manager's.
     owner: Option<&'a str>,
 }
 
-/// How one attempt differs from the others of its request.
+/// The parameters that vary between the attempts of a request.
 #[derive(Clone, Copy)]
 pub(super) struct AttemptPlan {
     /// How many fencing tokens to reserve.
     pub(super) tokens: u32,
-    /// The rest of the caller's time, if that has an end.
+    /// How much longer the caller will wait, or `None` if there is no deadline.
     pub(super) time_left: Option<Duration>,
     /// How much longer the round may take while connections come up.
     max_connect_time: Duration,
     /// Whether other processes want the lock.
     pub(super) is_contended: bool,
-    /// Whether the caller does not wait, and so gets the error of this attempt unless it is a tie.
+    /// Whether the request does not wait. Unless this attempt ends in a tie, its error then goes
+    /// straight to the caller.
     pub(super) is_non_waiting: bool,
 }
 
@@ -61,14 +62,15 @@ impl AttemptPlan {
         is_non_waiting: true,
     };
 
-    /// A retry of such a request. A quorum has just responded, so it gives no time to connect.
+    /// A retry after a tie, for a request that does not wait. It allows no extra time for
+    /// connecting, because a quorum has just responded.
     pub(super) const RETRY_AFTER_TIE: Self = Self {
         max_connect_time: Duration::ZERO,
         ..Self::WITHOUT_WAITING
     };
 
-    /// Returns an attempt of a waiting task. It reserves tokens if its lease can be handed to the
-    /// tasks behind it.
+    /// Plans an attempt for a waiting task. If the lease can be handed over to the tasks behind it
+    /// in the queue, the attempt reserves tokens for them too.
     pub(super) fn for_waiter(
         options: LockOptions,
         has_followers: bool,
@@ -95,14 +97,14 @@ impl AttemptPlan {
 pub(super) struct AttemptFailure {
     pub(super) error: LockError,
     pub(super) retry_hints: RetryHints,
-    /// Whether no retry can succeed, because settings are wrong.
+    /// Whether retrying is pointless because a setting is wrong.
     pub(super) is_permanent: bool,
-    /// Whether readers have a lock that is asked for exclusively.
+    /// Whether the attempt asked for an exclusive lock and found readers holding it.
     pub(super) is_blocked_by_readers: bool,
 }
 
-/// One attempt. If it is dropped before it has won, it sends a release to every node that may hold
-/// a key. On each connection the release follows the acquire.
+/// An attempt in progress. If it is dropped before it wins, it sends a release to every node that
+/// may have set a key. Each connection sends that release after the acquire.
 struct Attempt<'a> {
     acquisition: Acquisition<'a>,
     claim: Arc<Claim>,
@@ -165,7 +167,7 @@ impl<'a> Acquisition<'a> {
         Ok(guard)
     }
 
-    /// Tries once.
+    /// Makes one attempt, and counts its outcome in the metrics.
     pub(super) async fn attempt(&self, plan: AttemptPlan) -> Result<Guard, AttemptFailure> {
         let _permit = self.shared.acquire_attempt_permit(plan.time_left).await;
         let outcome = if readers::can_share_claim(self.options) {
@@ -231,13 +233,13 @@ impl Attempt<'_> {
         };
         let may_be_permanent =
             snapshot.permanent_failure_count() > 0 || snapshot.has_data_on_minority();
-        // If the caller gets no retry, detect a mixed defeat: neither the rejections alone nor the
-        // node failures alone rule out a quorum. Of three nodes, for example, one has rejected the
-        // attempt and one has failed. The third response then decides between the errors
-        // "contended" and "unavailable", so we wait for it below.
+        // If the caller gets no retry, check for a loss with mixed causes, where neither the
+        // rejections nor the node failures alone rule out a quorum. For example, one of three nodes
+        // has rejected the attempt and another has failed. The third response then decides whether
+        // the error is "contended" or "unavailable", so we wait for it below.
         let is_mixed_loss =
             !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
-        // What looks like a tie is unclear too, because the missing responses may show a holder.
+        // An apparent tie is unclear too, because the missing responses may reveal a holder.
         let is_unclear = || plan.is_non_waiting && (is_mixed_loss || tie(&snapshot).is_some());
         if snapshot.tally.outcome() == Outcome::Lost && (may_be_permanent || is_unclear()) {
             // Wait for the remaining nodes before choosing the error, because only all responses
@@ -301,8 +303,9 @@ impl Attempt<'_> {
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
-    /// Writes back the largest granted `token`, because fewer than a quorum granted exactly this
-    /// one. Only nodes that still hold the claim count.
+    /// Writes the largest granted `token` back to the nodes, which is necessary when fewer than a
+    /// quorum granted exactly that token. Only nodes that still hold the claim count towards the
+    /// quorum.
     async fn write_back_token(
         &self,
         snapshot: &RoundSnapshot,
@@ -332,8 +335,9 @@ impl Attempt<'_> {
         }
     }
 
-    /// Makes a quorum keep the keys for the time of `hold_at_least`, which outlasts the ttl. The
-    /// acquire does not ask for it, because a client that loses and dies would leave such keys.
+    /// Extends the keys on a quorum to cover a `hold_at_least` that is longer than the ttl. The
+    /// acquire does not ask for that much time itself, because a client that lost the round and
+    /// then died would leave long-lived keys behind.
     async fn prolong_keys(&self, token: FencingToken) -> Result<(), LockError> {
         let nodes = &self.acquisition.shared.nodes;
         let LockOptions { ttl, at_least, .. } = self.acquisition.options;

@@ -1,10 +1,10 @@
-//! The error of a request, from those of its attempts.
+//! Derives a request's error from the errors of its attempts.
 
 use crate::clock::Moment;
 use crate::error::{Cause, LockError};
 use crate::shared::Shared;
 
-/// Returns the error of a request that has waited since `start`.
+/// Builds the timeout error for a request that has been waiting since `start`.
 pub(super) fn timeout_error(
     shared: &Shared,
     label: &str,
@@ -18,7 +18,8 @@ pub(super) fn timeout_error(
     }
 }
 
-/// Whether the key of the name is no lease, so that the name will not become free.
+/// Whether the name's key holds something other than a lease, which means that the name will not
+/// become free.
 pub(super) fn is_caused_by_data_key(error: &LockError) -> bool {
     match error {
         LockError::Unavailable { nodes, .. } => {
@@ -29,8 +30,8 @@ pub(super) fn is_caused_by_data_key(error: &LockError) -> bool {
     }
 }
 
-/// Chooses among the errors of all names: a failure of the nodes, else a name that no client has
-/// won, else the lease that ends first. Names that hold data come last.
+/// Picks the error to report when every name has failed. It prefers a node failure, then a name
+/// that no client has won, then the lease that ends first. Names whose keys hold data come last.
 pub(super) fn most_relevant_error(errors: Vec<LockError>) -> LockError {
     let rank = |error: &LockError| {
         let lease = match error {

@@ -57,12 +57,12 @@ pub struct Guard {
 
 /// How a guard ends its lease.
 enum ReleaseMode {
-    /// The keys stay for the rest of `hold_at_least`.
+    /// Release the lease, but keep the keys for whatever remains of `hold_at_least`.
     Normal,
-    /// The same, and the channel gets a message when the release is decided. It closes if no
-    /// release is sent.
+    /// Like `Normal`, but also send a message on the channel once the release round is decided. If
+    /// no release is sent, the channel is closed instead.
     Awaited(mpsc::Sender<()>),
-    /// The keys are deleted despite `hold_at_least`.
+    /// Delete the keys immediately, ignoring `hold_at_least`.
     Abandoned,
 }
 
@@ -141,8 +141,8 @@ impl Guard {
         }
     }
 
-    /// Frees the name at once, despite `hold_at_least`. For the `redlock` command, if its job has
-    /// not started.
+    /// Frees the name immediately, ignoring `hold_at_least`. The `redlock` command calls this if
+    /// its job never started.
     #[doc(hidden)]
     pub fn abandon(mut self) {
         let _ = self.end_lease(ReleaseMode::Abandoned);
@@ -175,8 +175,9 @@ impl Guard {
         }
     }
 
-    /// Ends the lease. Hands it to the next waiting task if possible. Otherwise sends its release
-    /// to every node, and returns this round. The error is why the lease was over before.
+    /// Ends the lease, handing it over to the next waiting task if possible. Otherwise sends a
+    /// release to every node and returns that round. If the lease had already been lost, returns
+    /// the reason as the error.
     fn end_lease(&mut self, mode: ReleaseMode) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;

@@ -1,4 +1,5 @@
-//! The mark of a writer that waits until the readers of a shared lock are done.
+//! The mark that a writer sets on the nodes while it waits for the readers of a shared lock to
+//! finish.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,11 +11,12 @@ use crate::protocol::resource::{Claim, marks};
 use crate::queue::Keys;
 use crate::shared::Shared;
 
-/// How long a mark lasts. A waiting writer asks about once a second, and then sets it anew.
+/// How long a mark lasts. A waiting writer retries about once a second, and refreshes its mark each
+/// time.
 const WRITER_MARK_TTL: Duration = Duration::from_secs(2);
 
-/// While the mark is on a quorum of nodes, new readers wait. It is removed when the writer has the
-/// lock or gives up.
+/// A waiting writer's mark. New readers have to wait while it is set on a quorum of nodes. The mark
+/// is removed when the writer gets the lock or gives up.
 pub(super) struct WriterMark<'a> {
     shared: &'a Arc<Shared>,
     claim: Arc<Claim>,
@@ -28,8 +30,8 @@ impl<'a> WriterMark<'a> {
         }
     }
 
-    /// Sets the mark on every node, for its full length. The mark of another writer stays: it has
-    /// the same effect.
+    /// Sets or refreshes the mark on every node, with its full ttl. If another writer has already
+    /// set a mark, that one is left in place, because it has the same effect.
     pub(super) fn set(&self) {
         if planted("writers-leave-no-mark") {
             return;

@@ -1,4 +1,4 @@
-//! Counts and logs the outcome of each request, also if its caller gives up.
+//! Counts and logs the outcome of every request, even one that its caller cancels.
 
 use tracing::Span;
 
@@ -6,7 +6,8 @@ use super::guard::Guard;
 use crate::error::LockError;
 use crate::metrics;
 
-/// Reports one request when it is dropped. Without a result, the request was cancelled.
+/// Records a request's outcome when dropped. If `finish` was never called, the request counts as
+/// cancelled.
 pub(super) struct RequestRecorder {
     span: Span,
     label: &'static str,
@@ -30,7 +31,7 @@ impl Drop for RequestRecorder {
     }
 }
 
-/// Returns the outcome of a request or an attempt that has failed with `error`.
+/// Returns the `outcome` label for a request or attempt that failed with `error`.
 pub(super) fn outcome_label(error: &LockError) -> &'static str {
     match error {
         LockError::TimedOut { last, .. } => outcome_label(last),

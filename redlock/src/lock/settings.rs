@@ -1,4 +1,4 @@
-//! The options of a request, and their checks.
+//! A request's settings, and how they are validated.
 
 use std::time::Duration;
 
@@ -7,23 +7,23 @@ use crate::protocol::fencing::MAX_FENCE_FLOOR;
 use crate::protocol::limits::{Access, Limits, LockOptions, TtlProblem};
 use crate::protocol::resource::format_owner_if_invalid;
 
-/// How a request wants its lock.
+/// The settings of one lock request.
 #[derive(Clone)]
 pub(super) struct RequestSettings {
     pub(super) options: LockOptions,
-    /// The owner, if it is not the manager's.
+    /// The request's own owner label, if it overrides the manager's.
     pub(super) owner: Option<String>,
     pub(super) retry_policy: RetryPolicy,
 }
 
-/// How long a request tries.
+/// Whether a request retries after a failed attempt, and for how long.
 #[derive(Clone, Copy)]
 pub(crate) enum RetryPolicy {
-    /// Exactly one attempt.
+    /// Make exactly one attempt.
     Never,
-    /// One attempt, and a few more after a tie.
+    /// Make one attempt, and retry a few times only if it ends in a tie.
     TiesOnly,
-    /// Retries for this long; `None` retries forever.
+    /// Keep retrying for this long, or forever if `None`.
     Wait(Option<Duration>),
 }
 
@@ -46,7 +46,8 @@ impl RequestSettings {
         }
     }
 
-    /// Returns the terms that attempts use, or the first mistake.
+    /// Validates the settings and fills in the values that attempts use. Returns an error for the
+    /// first invalid setting.
     pub(super) fn validated(mut self, limits: &Limits) -> Result<Self, LockError> {
         let floor = self.options.floor;
         let invalid = |problem| {

@@ -1,5 +1,5 @@
-//! A request that does not wait for a holder. It makes one attempt for each of its choices, and
-//! retries only after a tie, because the lock may then be free.
+//! Runs a request that does not wait for the lock's holder. It tries each of its choices once, and
+//! retries only after a tie, because the lock may then still be free.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use super::guard::Guard;
 use crate::error::LockError;
 use crate::failpoint::planted;
 
-/// The most retries of one request.
+/// How many times one request may retry after ties.
 const MAX_TIE_RETRIES: u32 = 4;
-/// How long they may take together. The first attempts do not count, because a node that is slow
-/// to connect could use up all of this time.
+/// The time limit for all of these retries together. The first attempts do not count towards it,
+/// because a node that is slow to connect could use it all up.
 const TIE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A choice, and why its last attempt failed.
+/// A resource that the request has tried, and why its last attempt failed.
 pub(super) struct FailedChoice<'a> {
     pub(super) choice: Acquisition<'a>,
     pub(super) failure: AttemptFailure,
@@ -53,7 +53,7 @@ async fn run_tie_retries(tried: &mut [FailedChoice<'_>]) -> Option<Guard> {
     None
 }
 
-/// Returns the error of a request that has `tried` its choices in vain.
+/// Returns the error for a request whose choices have all failed.
 pub(super) fn error_to_report(tried: Vec<FailedChoice<'_>>) -> LockError {
     most_relevant_error(
         tried

@@ -1,5 +1,6 @@
-//! Waits for one of several resources: retries until an attempt succeeds or the time is over. A
-//! request for a single resource has one choice.
+//! Runs a request that waits, retrying until an attempt succeeds or the time runs out. Each
+//! resource that would satisfy the request is a *choice*, so a request for a single resource has
+//! just one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,8 +18,8 @@ use crate::queue::{Tickets, Turn};
 use crate::round::tie::Tie;
 use crate::shared::Shared;
 
-/// Acquires one of `choices` within `wait` from `start`. There is at least one, and all have the
-/// same options. `label` stands for them in errors.
+/// Acquires one of `choices` within the time limit `wait`, counted from `start`. There must be at
+/// least one choice, and all must have the same options. Errors refer to them as `label`.
 pub(super) async fn wait_for_any_choice(
     choices: &[Acquisition<'_>],
     label: &str,
@@ -68,16 +69,17 @@ pub(super) async fn wait_for_any_choice(
 struct WaitingTask<'a> {
     shared: &'a Arc<Shared>,
     choices: &'a [Acquisition<'a>],
-    /// The marks that keep new readers out, by the number of their choice.
+    /// The marks that keep new readers out, keyed by the index of the choice.
     marks: BTreeMap<usize, WriterMark<'a>>,
-    /// The ties in which the last attempts ended, by the number of their choice.
+    /// The tie that each choice's last attempt ended in, if any, keyed by the index of the choice.
     ties: BTreeMap<usize, Tie>,
     tickets: Tickets<'a>,
     last_error: Option<LockError>,
 }
 
 impl WaitingTask<'_> {
-    /// Tries a choice whenever it is this task's turn, until it gets one or no retry can succeed.
+    /// Makes an attempt whenever it is this task's turn, until one succeeds, the time runs out or
+    /// retrying becomes pointless.
     async fn run(&mut self, label: &str, start: Moment) -> Result<Guard, LockError> {
         while let Some((number, turn)) = self.tickets.next_turn().await {
             let choice = self.choices[number];
@@ -109,8 +111,8 @@ impl WaitingTask<'_> {
         ))
     }
 
-    /// Notes a failed attempt for the choice with this number. Returns its error if no retry can
-    /// succeed.
+    /// Records a failed attempt on the choice at index `number`. Returns the attempt's error if
+    /// retrying is pointless.
     fn record_failure(
         &mut self,
         number: usize,
@@ -145,7 +147,7 @@ impl WaitingTask<'_> {
         guard
     }
 
-    /// Returns why the task has got nothing.
+    /// Returns the error that explains why the task did not get a lock in time.
     fn timeout_cause(&mut self) -> LockError {
         if let ([_only], Some(last)) = (self.choices, self.last_error.take()) {
             return last;
@@ -170,7 +172,8 @@ impl Drop for WaitingTask<'_> {
     }
 }
 
-/// Returns the guard of a `lease` that was handed over. `None` if too little of it is left.
+/// Wraps a `lease` that was handed over in a guard. Returns `None` if too little of the lease is
+/// left and it cannot be extended.
 async fn take_over_lease(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard> {
     let guard = Guard::new(choice.shared, lease);
     let ttl = choice.options.ttl;

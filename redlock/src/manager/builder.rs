@@ -1,4 +1,4 @@
-//! The builder: settings with their defaults, and their checks.
+//! The builder, with the default settings and their validation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,12 +18,13 @@ use crate::rng::Rng;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
-/// The default `wait`: at least this long, and so much longer than a restarted node does not vote.
+/// The default `wait` is at least `MIN_DEFAULT_WAIT`, and outlasts the restart guard by at least
+/// `WAIT_AFTER_RESTART_GUARD`.
 const MIN_DEFAULT_WAIT: Duration = Duration::from_secs(15);
 const WAIT_AFTER_RESTART_GUARD: Duration = Duration::from_secs(5);
 
-/// Longer times are cut to this one, because neither Redis nor this process can add them to a
-/// clock.
+/// Longer durations are capped at a century, because they would overflow when Redis or this process
+/// adds them to a clock.
 const MAX_DURATION_SETTING: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// Configures a [`Redlock`]. You do not need a runtime to build one, and it does not connect to the
@@ -48,7 +49,7 @@ const MAX_DURATION_SETTING: Duration = Duration::from_secs(100 * 365 * 24 * 60 *
 pub struct Builder {
     nodes: Vec<Result<Arc<dyn Node>, ConfigError>>,
     limits: Limits,
-    /// `None` for the default, which follows from the quarantine.
+    /// `None` selects the default, which depends on the length of the restart guard.
     wait: Option<Option<Duration>>,
     max_hold: Option<Duration>,
     key_prefix: String,
@@ -56,7 +57,7 @@ pub struct Builder {
     restart_guard: RestartGuard,
     is_observer: bool,
     seed: Option<u64>,
-    /// How many seconds the time of day of a simulation is ahead.
+    /// How many seconds ahead the wall clock runs in a simulation.
     clock_error: i64,
 }
 

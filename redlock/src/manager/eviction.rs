@@ -9,7 +9,8 @@ use crate::round::WaitUntil;
 
 #[doc(hidden)]
 impl Redlock {
-    /// Returns a warning for each node that responds within `limit`, and whose policy evicts keys.
+    /// Returns a warning for each node whose memory policy evicts keys. Nodes that do not respond
+    /// within `limit` are skipped.
     pub async fn eviction_warnings(&self, limit: Duration) -> Vec<String> {
         let nodes = &self.shared.nodes;
         let max_ttl = Some(nodes.limits.max_ttl);

@@ -1,4 +1,4 @@
-//! Names that earlier releases offered. Programs that use them keep compiling.
+//! Method names from earlier releases, kept so that programs that use them still compile.
 
 use std::time::Duration;
 

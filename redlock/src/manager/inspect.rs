@@ -71,7 +71,7 @@ impl Inspection {
         self.value().map(owner_of)
     }
 
-    /// Reads the replies to [`Request::Inspect`].
+    /// Builds an inspection from the replies to [`Request::Inspect`].
     pub(super) fn from_snapshot(snapshot: RoundSnapshot, nodes: &Nodes) -> Self {
         let inspect = |(node, reply): (&str, _)| {
             let state = match reply {
@@ -116,13 +116,13 @@ impl Inspection {
         self.has_quorum_without(self.failures().len())
     }
 
-    /// Whether keys that never expire leave no quorum.
+    /// Whether keys that never expire make a quorum impossible.
     pub fn is_blocked_by_data(&self) -> bool {
         let data = self.nodes.iter().filter(|node| node.state.is_data());
         !self.has_quorum_without(data.count())
     }
 
-    /// Whether a quorum is left without this many nodes.
+    /// Whether the remaining nodes still form a quorum if `missing` nodes are left out.
     pub fn has_quorum_without(&self, missing: usize) -> bool {
         self.nodes.len() >= quorum(self.nodes.len()) + missing
     }
@@ -138,7 +138,8 @@ impl NodeState {
         }
     }
 
-    /// Whether the key never expires. It is then no lease, and may be data of an application.
+    /// Whether the key never expires, which means that it is not a lease and may be application
+    /// data.
     #[doc(hidden)]
     pub fn is_data(&self) -> bool {
         matches!(self, Self::Held { remaining, .. } if remaining.is_none())
@@ -207,9 +208,9 @@ impl Redlock {
     }
 }
 
-/// Returns the owners in the `value` of a shared lock whose key has this time `remaining`. After
-/// its first line, the value has two lines for each reader: its own value, and how many
-/// milliseconds before the key it ends.
+/// Returns the owners of the unexpired readers in a shared lock's `value`, given the time
+/// `remaining` on its key. After the first line, the value has two lines per reader: the reader's
+/// own value, and how many milliseconds earlier than the key it expires.
 fn parse_reader_owners(value: &[u8], remaining: Duration) -> Vec<String> {
     let lines: Vec<_> = value.split(|byte| *byte == b'\n').skip(1).collect();
     let owner = |reader: &[&[u8]]| {

@@ -1,4 +1,5 @@
-//! Lists the locks that are held. Each node names the keys that it has, and a quorum decides.
+//! Lists the locks that are held. Each node reports the keys it has, and a quorum then decides
+//! which of them count as held.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +14,8 @@ use crate::error::{ListError, NodeFailure};
 use crate::protocol::resource::{MAX_NAME_BYTES, shorten};
 use crate::round::nodes::{CONNECT_GRACE_PERIOD, Nodes};
 
-/// How many locks are read at a time. They travel in one call, which takes a node less than a
-/// millisecond.
+/// How many locks to read at a time. The reads are sent in one call, which a node handles in less
+/// than a millisecond.
 const MAX_LOCKS_PER_READ: usize = 128;
 
 /// The locks that [`Redlock::list`] found.
@@ -113,7 +114,8 @@ impl Listing {
     }
 }
 
-/// Returns the sorted lock keys with `prefix` that any node has, and the nodes that failed.
+/// Scans every node for lock keys that start with `prefix`. Returns the sorted union of the keys,
+/// and the nodes that failed.
 async fn scan_lock_keys(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
     let mut keys = BTreeSet::new();
     let mut failures = Vec::new();
@@ -126,7 +128,8 @@ async fn scan_lock_keys(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFa
     (keys.into_iter().collect(), failures)
 }
 
-/// Reads one key in a request of its own, because a cluster rejects keys of different slots.
+/// Reads one key in a separate request, because a cluster rejects a request whose keys are in
+/// different slots.
 async fn read_lock_state(nodes: &Nodes, key: &str) -> LockState {
     LockState::read(nodes, &Arc::from([key.to_owned()]), CONNECT_GRACE_PERIOD).await
 }

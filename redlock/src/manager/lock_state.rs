@@ -1,4 +1,4 @@
-//! The state of a lock, as the responses of all nodes show it together.
+//! Combines the responses of all nodes into the state of a lock.
 
 use std::fmt;
 use std::sync::Arc;
@@ -51,8 +51,8 @@ impl LockState {
         }
     }
 
-    /// Asks all nodes for the lock on `keys`. Does not wait for more responses than the state
-    /// needs. Waits up to `connecting` longer while connections come up.
+    /// Reads the lock on `keys` from all nodes, waiting only for as many responses as it takes to
+    /// determine the state. Waits up to `connecting` longer while connections come up.
     pub(super) async fn read(nodes: &Nodes, keys: &Arc<[String]>, connecting: Duration) -> Self {
         let keys = || Arc::clone(keys);
         let round = nodes.start_round(|_| Some(Request::Inspect { keys: keys() }));

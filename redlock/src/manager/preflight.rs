@@ -77,7 +77,7 @@ impl Preflight {
         })
     }
 
-    /// Returns all warnings in one line, in which nodes with the same problem share it.
+    /// Joins all warnings into one line, grouping the nodes that have the same problem.
     #[doc(hidden)]
     pub fn joined_warnings(&self) -> String {
         let mut problems = Vec::new();
@@ -154,7 +154,7 @@ impl Redlock {
         preflight
     }
 
-    /// Asks every node what it is.
+    /// Sends `INFO` to every node, and returns each node's result.
     async fn fetch_server_info(&self) -> Vec<InfoResult> {
         let nodes = &self.shared.nodes;
         let max_ttl = Some(nodes.limits.max_ttl);
@@ -236,18 +236,18 @@ impl Redlock {
     }
 }
 
-/// What is known about one node.
+/// Everything that the check has found out about one node.
 struct NodeFindings {
     report: InfoResult,
     outcome: TrialResult,
-    /// Why the handle rejects new locks by itself.
+    /// Why the client rejects new locks on this node without even asking the server.
     rejection: Option<NodeFailure>,
     status: NodeStatus,
 }
 
 impl NodeFindings {
-    /// Whether the rejection already says why the trial has failed. A quarantine does not: the node
-    /// will still fail after it.
+    /// Whether `rejection` already explains why the trial lock failed. The restart guard is no
+    /// explanation, because the node will still fail once the guard has ended.
     fn is_trial_failure_explained(&self) -> bool {
         let explains =
             |rejection: &NodeFailure| !matches!(rejection.cause, Cause::Quarantined { .. });
@@ -276,7 +276,8 @@ impl NodeFindings {
     }
 }
 
-/// Returns a warning if one node fewer than `nodes` would survive as many failures.
+/// Returns a warning if the number of nodes is even, because one node fewer would survive just as
+/// many failures.
 fn even_node_count_warning(nodes: usize) -> Option<String> {
     let fewer = nodes.checked_sub(1).filter(|_| nodes.is_multiple_of(2))?;
     Some(format!(
@@ -367,7 +368,8 @@ impl fmt::Display for NodePreflight {
             }
         }
         match &self.ineligible {
-            // The warning says whether the server has started or was promoted.
+            // Leave out the cause, because the warning already says whether the server was started
+            // or promoted.
             Some(Cause::Quarantined { remaining }) => {
                 write!(
                     f,

@@ -1,4 +1,4 @@
-//! Counts the nodes that vote, and decides whether they are a quorum.
+//! Counts the nodes that are voting, and decides whether they form a quorum.
 //!
 //! This is for the `redlock` command and for `stock`, so it is hidden and may change.
 
@@ -24,7 +24,7 @@ enum Vote {
     Now,
     /// The node has restarted, and votes after this time.
     After(Duration),
-    /// The node knows of another reason, such as being a replica.
+    /// The node reports some other reason not to vote, such as being a replica.
     Ineligible,
     /// The node does not respond.
     Silent,
@@ -43,13 +43,14 @@ impl Vote {
 }
 
 impl Votes {
-    /// Takes for each node the reason why it does not vote, if there is one.
+    /// Builds the votes from each node's reason for not voting, which is `None` for a node that
+    /// votes.
     pub(super) fn from_causes<'a>(ineligible: impl Iterator<Item = Option<&'a Cause>>) -> Self {
         let nodes = ineligible.map(Vote::from_cause).collect();
         Self { nodes }
     }
 
-    /// Returns the number of all nodes.
+    /// Returns the total number of nodes.
     pub fn nodes(&self) -> usize {
         self.nodes.len()
     }
@@ -79,7 +80,8 @@ impl Votes {
         self.voting() >= self.quorum()
     }
 
-    /// Returns the time until a quorum votes. `None` if waiting for restarted nodes is not enough.
+    /// Returns how long it will take until a quorum is voting, or `None` if waiting for restarted
+    /// nodes will not be enough.
     pub fn quorum_in(&self) -> Option<Duration> {
         let wait = |vote: &Vote| match vote {
             Vote::Now => Some(Duration::ZERO),
@@ -98,17 +100,19 @@ impl Votes {
 
 #[doc(hidden)]
 impl Redlock {
-    /// Returns the votes as the connections know them. Sends no request.
+    /// Returns the votes according to the current state of the connections, without sending a
+    /// request.
     pub fn votes(&self) -> Votes {
         let status = self.node_status();
         Votes::from_causes(status.iter().map(|(_, ineligible)| ineligible.as_ref()))
     }
 
-    /// Returns the votes after inspecting and briefly locking `name`. `None` if the nodes do not
-    /// show them within `limit`.
+    /// Finds out which nodes vote by inspecting and briefly locking `name`. Returns `None` if the
+    /// responses that arrive within `limit` are not enough to tell.
     pub async fn try_votes(&self, name: &str, limit: Duration) -> Option<Votes> {
         let mut votes = self.votes();
-        // Do not retry a tie, which could outlast `limit`. Its responses show the votes too.
+        // Do not retry after a tie, because the retries could outlast `limit`. The responses to a
+        // tied attempt show the votes just as well.
         let request = self.request(RequestedNames::All(name.into()), RetryPolicy::Never);
         let (inspection, lock) =
             tokio::join!(timeout(limit, self.inspect(name)), timeout(limit, request));
@@ -144,7 +148,7 @@ impl Redlock {
     }
 }
 
-/// Whether another client has the lock on a quorum of nodes, which shows that they vote.
+/// Whether another client holds the lock on a quorum of nodes, which proves that those nodes vote.
 fn has_holder_on_quorum(error: &LockError) -> bool {
     matches!(error, LockError::Contended { holder, .. } if holder.is_some())
 }

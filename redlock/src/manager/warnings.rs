@@ -1,11 +1,12 @@
-//! Finds the warnings that the holder of a lock should see. This is for the `redlock` command,
+//! Collects the warnings that a lock's holder should see. This exists for the `redlock` command,
 //! which has no log, so it is hidden and may change.
 
 use super::Redlock;
 
 #[doc(hidden)]
 impl Redlock {
-    /// Returns each warning that another client may get the same lock. Sends no request.
+    /// Returns the warnings about conditions that could let another client get the same lock. Does
+    /// not send a request.
     pub fn exclusion_warnings(&self) -> Vec<String> {
         let nodes = &self.shared.nodes;
         let mut found = Vec::new();

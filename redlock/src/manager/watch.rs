@@ -1,7 +1,7 @@
 //! Follows the holder of a lock.
 //!
-//! A watch polls and never subscribes, because holders take every subscriber for a waiting process,
-//! and would pause for it.
+//! A watch polls instead of subscribing, because a holder counts every subscriber as a waiting
+//! process and would pause to give it a turn.
 
 use std::fmt;
 use std::mem::discriminant;
@@ -20,7 +20,8 @@ use crate::protocol::resource::Resource;
 use crate::round::nodes::CONNECT_GRACE_PERIOD;
 use crate::shared::Shared;
 
-/// The pause between two looks. With a node timeout of half a second, a change shows within one.
+/// The pause between two polls. With a node timeout of half a second, a change is noticed within a
+/// second.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A stream of a lock's states, returned by [`Redlock::watch`]. It never ends, and only queries the

@@ -1,4 +1,4 @@
-//! Checks the names of a request for any one of them.
+//! Validates the names of a `lock_any` request.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::protocol::resource::{InvalidName, Resource, shorten};
 /// joins the queue for every name, and its process asks the nodes for each of them.
 pub const MAX_ANY_NAMES: usize = 64;
 
-/// One of the names.
+/// One of the names that a `lock_any` request can choose from.
 pub(crate) struct Alternative {
     /// The name, shortened for errors.
     pub(crate) label: String,
@@ -16,7 +16,7 @@ pub(crate) struct Alternative {
     pub(crate) keys: Arc<[String]>,
 }
 
-/// Returns `names` with their keys, in the same order.
+/// Validates `names`, and returns them in the same order along with their keys.
 pub(crate) fn validate_alternatives(
     names: &[String],
     prefix: &str,

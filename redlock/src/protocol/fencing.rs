@@ -1,9 +1,9 @@
-//! Fencing tokens from independent counters: arithmetic and one decision, no I/O.
+//! Derives fencing tokens from the nodes' independent counters, without any I/O.
 //!
-//! The largest of per-node counters alone does *not* grow: the next quorum may miss the node that
-//! has it. So the winner of a lock makes sure that a quorum of nodes has recorded its token while
-//! they still hold its lock. Any later quorum shares a node with that one, and this node grants a
-//! larger token.
+//! Simply taking the largest of the nodes' counters does *not* make tokens grow, because the next
+//! quorum may not include the node that has it. So the winner of a lock makes sure that a quorum of
+//! nodes has recorded its token while they still hold its lock. Any later quorum shares a node with
+//! that one, and that node grants a larger token.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 
-/// Largest token: Lua counts in doubles, which are exact up to here (2^53 − 1).
+/// The largest token is 2^53 − 1, because Lua counts in doubles, which are only exact up to that
+/// value.
 pub(crate) const MAX_TOKEN: u64 = (1 << 53) - 1;
 
 /// The largest floor that [`fence_floor`](crate::LockRequest::fence_floor) accepts. It leaves
@@ -56,12 +57,12 @@ impl FencingToken {
         self.0
     }
 
-    /// The token that is larger by `by`, if there is one.
+    /// Adds `by` to the token. Returns `None` if the result would exceed [`MAX_TOKEN`].
     pub(crate) fn above(self, by: u64) -> Option<Self> {
         Self::new(self.0.saturating_add(by))
     }
 
-    /// The token that is smaller by `by`, at least zero.
+    /// Subtracts `by` from the token, stopping at zero.
     pub(crate) fn below(self, by: u64) -> Self {
         Self(self.0.saturating_sub(by))
     }
@@ -105,9 +106,9 @@ pub struct InvalidToken {
     pub number: i64,
 }
 
-/// Returns the token that a node grants when its counter is at `counter`: the top of `span` tokens
-/// that are larger than all granted before, and at least `proposal`. `None` if no such token is
-/// left.
+/// Returns the token that a node grants when its counter is at `counter`. This is the highest of
+/// `span` consecutive tokens that are all larger than any granted before, and it is at least
+/// `proposal`. Returns `None` if the tokens have run out.
 pub fn granted(
     counter: Option<FencingToken>,
     proposal: FencingToken,
@@ -124,7 +125,7 @@ pub fn raised(counter: Option<FencingToken>, token: FencingToken) -> FencingToke
     counter.map_or(token, |counter| counter.max(token))
 }
 
-/// The token of a lock, found from the responses of the quorum that granted it.
+/// A lock's token, as determined from the responses of the quorum that granted the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settlement {
     /// The largest token that was granted.
@@ -150,17 +151,17 @@ impl Settlement {
     }
 }
 
-/// How many tokens a lock reserves while other tasks of its process wait: enough that few
-/// hand-overs need the nodes. Not more, because proposals follow the time of day in microseconds,
-/// and tokens must not run ahead of it.
+/// How many tokens a lock reserves while other tasks in its process are waiting. This is enough
+/// that hand-overs rarely need the nodes. It is no larger because proposals follow the wall clock
+/// in microseconds, and tokens must not run ahead of that clock.
 const RESERVED_TOKEN_COUNT: u32 = 256;
 
-/// How long a process hands a lock from task to task if no other process is known to wait. Another
-/// process may have come since, unnoticed.
+/// How long a process may keep handing a lock from task to task when no other process is known to
+/// be waiting. The time is limited because another process may have arrived unnoticed.
 const UNCONTENDED_HANDOVER_WINDOW: Duration = Duration::from_millis(100);
 
-/// The same if other processes wait: enough for a few short critical sections, so that changing the
-/// process does not cost more than the work.
+/// The same limit when other processes are waiting. It allows for a few short critical sections, so
+/// that switching processes does not cost more than the work itself.
 const CONTENDED_HANDOVER_WINDOW: Duration = Duration::from_millis(20);
 
 /// The tokens that a lock reserved, for the leases that follow in the same process.
@@ -168,7 +169,7 @@ const CONTENDED_HANDOVER_WINDOW: Duration = Duration::from_millis(20);
 pub(crate) struct TokenRange {
     /// The largest reserved token.
     pub(crate) top: FencingToken,
-    /// When hand-over ends.
+    /// When the lease can no longer be handed over.
     until: Moment,
 }
 
@@ -182,7 +183,7 @@ impl TokenRange {
         }
     }
 
-    /// A range that starts now, with tokens up to `top`.
+    /// Creates a range of tokens up to `top`, whose hand-over window opens `now`.
     pub(crate) fn new(top: FencingToken, now: Moment, is_contended: bool) -> Self {
         Self {
             top,
@@ -194,27 +195,30 @@ impl TokenRange {
         }
     }
 
-    /// The token for the lease after the one with `token`, if there may be one now.
+    /// Returns the token that follows `token`, or `None` if the range is used up or its hand-over
+    /// window has closed.
     pub(crate) fn next(&self, token: FencingToken, now: Moment) -> Option<FencingToken> {
         let next = token.above(u64::from(!planted("hand-over-repeats-token")))?;
         (next <= self.top && self.is_open(now)).then_some(next)
     }
 
-    /// Whether other tasks of the process may still follow, or share the lock.
+    /// Whether other tasks in this process may still take over or share the lock.
     pub(crate) fn is_open(&self, now: Moment) -> bool {
         now < self.until
     }
 }
 
-/// The key of the token counter of lock key `key`, in the same Redis Cluster slot if possible.
+/// Returns the key of the token counter for the lock `key`, in the same Redis Cluster slot if
+/// possible.
 pub(crate) fn counter_key(key: &str) -> String {
     companion_key("fence", key)
 }
 
-/// The start of the key of every counter.
+/// The prefix of every counter's key.
 pub(crate) const COUNTERS: &str = "redlock:fence:";
 
-/// Returns the lock keys that have this `counter`. There can be two: `a` and `{a}` share theirs.
+/// Returns the lock keys that use this `counter`. There can be two, because `a` and `{a}` share a
+/// counter.
 pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
     let tagged = counter.strip_prefix(COUNTERS);
     let plain = tagged.and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
@@ -224,7 +228,8 @@ pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
         .chain(plain.filter(|key| !has_hash_tag(key)))
 }
 
-/// A key of the crate's own beside lock key `key`, in the same slot if possible.
+/// Returns the name of an internal key that belongs to the lock `key`, in the same cluster slot if
+/// possible.
 pub(crate) fn companion_key(kind: &str, key: &str) -> String {
     if has_hash_tag(key) {
         ["redlock:", kind, ":", key].concat()

@@ -1,4 +1,5 @@
-//! Decides whether a task gets its lease from another task of the process, without the nodes.
+//! Decides whether a task can take over a lease from another task in the same process, without
+//! asking the nodes.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use crate::failpoint::planted;
 use crate::protocol::fencing::{FencingToken, TokenRange};
 use crate::protocol::limits::{Access, LockOptions};
 
-/// The lease that a task would follow, or share with other readers.
+/// The existing lease that a task would take over, or share with other readers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Predecessor {
     pub(crate) access: Access,
@@ -17,16 +18,16 @@ pub(crate) struct Predecessor {
     pub(crate) ttl: Duration,
     /// How long its keys must stay on the nodes.
     pub(crate) at_least: Duration,
-    /// Whether its value names another owner than the manager's.
+    /// Whether its value has an owner label other than the manager's.
     pub(crate) has_own_owner: bool,
     pub(crate) deadline: Moment,
-    /// The validity that it began with. `None` if it was extended since.
+    /// Its initial validity, or `None` if it has been extended since.
     pub(crate) first_validity: Option<Duration>,
 }
 
 impl Predecessor {
-    /// Returns the token for a task that asks with `options`: the next one for a writer, the same
-    /// one for a reader. `None` if the task must ask the nodes.
+    /// Returns the token for a task that asks with `options`. A writer gets the next token, and a
+    /// reader gets the same one. Returns `None` if the task has to ask the nodes.
     pub(crate) fn token_for(&self, options: &LockOptions, now: Moment) -> Option<FencingToken> {
         // Do not pass the lease on if it began with half of its ttl or less and was never extended.
         // The next task would have to extend so short a lease before using it. No extension has

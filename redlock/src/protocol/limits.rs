@@ -1,15 +1,15 @@
-//! Lease times: what is allowed, and what is left of a lease.
+//! Checks lease times against the limits, and computes how much of a lease is left.
 
 use std::time::Duration;
 
 use crate::protocol::restart::RestartGuard;
 
-/// The fixed part of the drift: Redis expires keys with a resolution of a millisecond, at both ends
-/// of the lease.
+/// The fixed part of the drift allowance. Redis expires keys with millisecond resolution, which can
+/// cost a millisecond at each end of the lease.
 const MIN_DRIFT: Duration = Duration::from_millis(2);
 
-/// How long a long fencing counter lives after its last use, by default. No lease may outlive its
-/// counter.
+/// How long a fencing counter lives after its last use by default, on a node that keeps long
+/// counters. No lease may outlive its counter.
 pub(crate) const DEFAULT_REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
@@ -17,19 +17,20 @@ const MAX_HOLD_AT_LEAST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// What to do about a ttl above `max_ttl`. Most programs ask for one because other libraries do not
-/// renew their locks.
+/// The advice for a ttl above `max_ttl`. Most programs only ask for such a ttl because other
+/// libraries do not renew their locks.
 pub(crate) const LONG_TTL_ADVICE: &str = "a lock is renewed while its guard lives, so long work \
     does not need a longer ttl. If you do need one, raise `Builder::max_ttl` to the same value in \
     every client; a restarted node will then grant no locks for that long";
 
-/// How long a node keeps the `max_ttl` that a client has told it. Clients send theirs again every
-/// five seconds.
+/// Returns how long a node remembers the `max_ttl` that a client has reported. Clients report
+/// theirs again every five seconds.
 pub(crate) fn told_for(max_ttl: Duration) -> Duration {
     (2 * max_ttl).max(20 * SECOND)
 }
 
-/// Whole milliseconds, rounded up: a lease is never shorter than asked.
+/// Converts `ttl` to whole milliseconds, rounding up so that a lease is never shorter than
+/// requested.
 pub(crate) fn millis(ttl: Duration) -> u64 {
     u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
@@ -70,10 +71,10 @@ pub(crate) struct LockOptions {
     pub(crate) renew: bool,
     /// How long the lock may be held, renewals included.
     pub(crate) max_hold: Option<Duration>,
-    /// How long the resource stays locked, also if it is released sooner.
+    /// The minimum time that the resource stays locked, even if it is released sooner.
     pub(crate) at_least: Duration,
     pub(crate) access: Access,
-    /// Whether the lock's value names another owner than the manager's.
+    /// Whether the lock's value has an owner label other than the manager's.
     pub(crate) has_own_owner: bool,
 }
 
@@ -93,7 +94,7 @@ impl LockOptions {
     }
 }
 
-/// Whether a lease may have others beside it.
+/// Whether a lease can be held together with other leases on the same resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     /// The lease of a writer.
@@ -107,13 +108,14 @@ pub(crate) enum Access {
 pub(crate) struct Limits {
     pub(crate) ttl: Duration,
     pub(crate) max_ttl: Duration,
-    /// The node timeout of a near node.
+    /// The base node timeout, which applies to a nearby node.
     pub(crate) node_timeout: Duration,
-    /// How far it grows for a distant or busy node. A timeout that was set does not grow.
+    /// How far the timeout may grow for a distant or busy node. An explicitly configured timeout
+    /// does not grow.
     pub(crate) longest_node_timeout: Duration,
     pub(crate) drift_factor: f64,
-    /// The setting `remember_tokens`. Without it, a node with a floor keeps most counters for only
-    /// a minute.
+    /// The `remember_tokens` setting. If it is unset, a node with a floor keeps most counters for
+    /// only a minute.
     pub(crate) remember: Option<Duration>,
 }
 
@@ -138,8 +140,9 @@ impl Limits {
         }
     }
 
-    /// Returns the ttl of the leases of a request. It covers `at_least` as far as `max_ttl` allows.
-    /// The restart guard protects no longer lease, so beyond that only the keys live longer.
+    /// Returns the ttl for a request's leases, raised to cover `at_least` as far as `max_ttl`
+    /// allows. The restart guard cannot protect a longer lease, so beyond that limit only the keys
+    /// are kept for longer.
     pub(crate) fn effective_ttl(&self, options: &LockOptions) -> Result<Duration, TtlProblem> {
         let covered = match options.access {
             // `at_least` is the minimum time to hold the lock. A writer's key can outlive its lease
@@ -165,19 +168,20 @@ impl Limits {
             .filter(|left| !left.is_zero())
     }
 
-    /// How long a round for a lease of `ttl` may take. Longer than the lease makes no sense.
+    /// Returns how long a round for a lease of `ttl` may take. There is no point in waiting longer
+    /// than the lease itself.
     pub(crate) fn round_timeout(&self, ttl: Duration) -> Duration {
         self.node_timeout.min(ttl)
     }
 
-    /// Returns the node timeout of a node whose latest response took `response_time`. It allows for
-    /// three such times, because on a cluster a request may wait for one other call.
+    /// Returns the timeout for a node whose latest response took `response_time`. It allows three
+    /// times as long, because on a cluster a request may have to wait for one other call.
     pub(crate) fn adaptive_node_timeout(&self, response_time: Duration) -> Duration {
         (3 * response_time).clamp(self.node_timeout, self.longest_node_timeout)
     }
 
-    /// How long a restarted node does not vote. `others_max_ttl` is the longest `max_ttl` of other
-    /// clients.
+    /// Returns how long a restarted node is kept from voting. `others_max_ttl` is the longest
+    /// `max_ttl` that other clients have reported.
     pub(crate) fn quarantine(
         &self,
         guard: RestartGuard,

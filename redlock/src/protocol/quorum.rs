@@ -1,11 +1,12 @@
-//! Counting votes: when a round is won, when it is lost, when it must go on. No I/O, no time.
+//! Counts votes to decide whether a round is won, lost or still pending. This involves neither I/O
+//! nor time.
 
 /// How many of `nodes` must agree: ⌊N/2⌋ + 1.
 pub const fn quorum(nodes: usize) -> usize {
     nodes / 2 + 1
 }
 
-/// Returns the value that a quorum of `nodes` has, if there is one.
+/// Returns the value that appears on a quorum of the `nodes`, if any.
 pub(crate) fn value_on_quorum<'a>(
     values: impl Iterator<Item = &'a [u8]>,
     nodes: usize,
@@ -69,8 +70,8 @@ impl Tally {
         self.yes + self.no + self.failed
     }
 
-    /// Won as soon as yes ≥ quorum, lost as soon as yes + missing < quorum: a round always ends,
-    /// also with half of an even number of nodes down.
+    /// Returns `Won` as soon as yes ≥ quorum, and `Lost` as soon as yes + missing < quorum. A round
+    /// therefore always ends, even if half of an even number of nodes are down.
     pub const fn outcome(&self) -> Outcome {
         let quorum = quorum(self.nodes);
         let missing = self.nodes - self.responded();
@@ -83,7 +84,7 @@ impl Tally {
         }
     }
 
-    /// How many nodes gave which vote, for metrics.
+    /// Returns the number of nodes for each kind of vote, for the metrics.
     pub(crate) const fn counts_by_vote(&self) -> [(&'static str, usize); 4] {
         [
             ("yes", self.yes),
@@ -105,7 +106,7 @@ impl Tally {
         !self.too_many_rejected() && self.no + missing > self.nodes - quorum(self.nodes)
     }
 
-    /// Whether so many nodes failed that the others cannot be a quorum.
+    /// Whether so many nodes have failed that the rest cannot form a quorum.
     pub const fn too_many_failed(&self) -> bool {
         self.failed > self.nodes - quorum(self.nodes)
     }

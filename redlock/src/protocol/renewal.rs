@@ -1,4 +1,5 @@
-//! When a lease is renewed. The guide has the outage that these times let a holder survive.
+//! Decides when to renew a lease. The guide explains how long an outage a holder can survive with
+//! these timings.
 
 use std::time::Duration;
 
@@ -10,9 +11,9 @@ const MAX_RETRY_DELAY: Duration = Duration::from_millis(250);
 /// How often a lease is renewed while its renewals succeed.
 #[derive(Clone, Copy)]
 pub(crate) enum RenewalPace {
-    /// After at most a third of the ttl.
+    /// At least three times per ttl.
     Usual,
-    /// After at most a sixteenth of the ttl, for a holder that must stop long before the end.
+    /// At least sixteen times per ttl, for a holder that has to stop well before its lease ends.
     Fast,
 }
 
@@ -28,7 +29,7 @@ impl RenewalPace {
     }
 }
 
-/// Returns the time from a renewal to its retry, unless it has succeeded by then.
+/// Returns how long to wait before retrying a renewal that has not succeeded yet.
 pub(crate) fn retry_pause(ttl: Duration) -> Duration {
     (ttl / 16).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY)
 }

@@ -1,4 +1,4 @@
-//! What is locked, and under which value: the resource, and the claim of one attempt.
+//! The resource that is locked, and the claim with which one attempt locks it.
 //!
 //! Names are checked before any I/O, so a bad name costs nothing and leaves nothing behind.
 
@@ -13,27 +13,31 @@ use smallvec::{SmallVec, smallvec};
 use crate::protocol::fencing::{COUNTERS, companion_key, counter_key};
 use crate::protocol::limits::DEFAULT_REMEMBER_TOKENS;
 
-/// Longest resource name, in bytes.
 pub(crate) const MAX_NAME_BYTES: usize = 1024;
-/// Most bytes of a name that a message shows.
+/// How many bytes of a name a message shows before truncating it.
 const MAX_SHOWN_BYTES: usize = 64;
-/// Most keys in one resource: one script touches them all, and its node serves no other client
-/// meanwhile.
+/// The number of keys is limited because a single script touches them all, and the node serves no
+/// other client while it runs.
 pub(crate) const MAX_KEYS_PER_RESOURCE: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
-/// Starts of further keys of the crate: fencing counters, and writers that wait for a shared lock.
+/// The prefixes of the crate's other internal keys: fencing counters, and the marks of writers that
+/// wait for a shared lock.
 const RESERVED_KEY_PREFIXES: [&str; 2] = [COUNTERS, "redlock:wanted:"];
-/// The value of a shared lock begins with this. Then come its readers.
+/// The start of a shared lock's value, which is followed by the list of readers.
 pub(crate) const SHARED: &str = "redlock:shared";
-/// Most claims of readers on one lock key. NOTE: `lock.lua` has this value and the next one too.
+/// The maximum number of reader claims on one lock key. NOTE: `lock.lua` also defines this constant
+/// and the next one.
 pub(crate) const MOST_READERS: usize = 256;
-/// What a node names as the holder if it rejects a reader, because the key lists [`MOST_READERS`].
+/// The holder that a node reports when it rejects a reader because the key already lists
+/// [`MOST_READERS`] readers.
 pub(crate) const FULL: &str = "redlock:shared:full";
-/// Goes before a writer's value that begins with [`SHARED`]. No owner can have this character.
+/// Prepended to a writer's value if it starts with [`SHARED`]. No owner label can contain this
+/// character.
 const SHARED_PREFIX_ESCAPE: &str = "\t";
 
-/// Says why `key` cannot be a lock key, if it is one of the crate's own: a lock would overwrite it.
+/// Returns an error message if `key` is one of the crate's internal keys, which a lock would
+/// overwrite.
 pub(crate) fn reserved_key_error(key: &str) -> Option<String> {
     let is_own = key == MAX_TTL_KEY
         || RESERVED_KEY_PREFIXES
@@ -73,7 +77,8 @@ pub struct Resource {
     names: Names,
 }
 
-/// Names or keys. Most resources have one, which then needs no list on the heap.
+/// A list of names or keys. Most resources have just one, which is stored without allocating a
+/// list.
 type Names = SmallVec<[String; 1]>;
 
 impl Resource {
@@ -83,7 +88,7 @@ impl Resource {
         Self { names }
     }
 
-    /// Returns the resource of lock `keys`, which begin with a prefix of this many bytes.
+    /// Recovers the resource from its lock `keys` by stripping a prefix of `prefix_len` bytes.
     pub(crate) fn of_keys(keys: &[String], prefix_len: usize) -> Self {
         Self::new(
             keys.iter()
@@ -97,7 +102,7 @@ impl Resource {
         &self.names
     }
 
-    /// The lock keys: prefix and name, checked.
+    /// Validates the names, and returns their lock keys, each with `prefix` prepended.
     pub(crate) fn keys(&self, prefix: &str) -> Result<Arc<[String]>, InvalidName> {
         let reject = |name: &str, reason: String| InvalidName {
             name: shorten(name),
@@ -131,7 +136,7 @@ impl Resource {
         Ok(keys)
     }
 
-    /// Returns the names as errors and logs show them.
+    /// Formats the names for errors and logs.
     pub(crate) fn label(&self) -> Cow<'_, str> {
         match &*self.names {
             [name] if name.len() <= MAX_SHOWN_BYTES => name.into(),
@@ -221,7 +226,7 @@ pub struct Claim {
     counters: Names,
     value: Box<str>,
     remember: Duration,
-    /// Only the claims of readers have these.
+    /// The keys of waiting writers' marks. Empty unless this is a reader's claim.
     marks: Box<[String]>,
 }
 
@@ -300,8 +305,8 @@ pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
         .collect()
 }
 
-/// Returns what names the holder in a lock's `value`. For all readers of a shared lock this is the
-/// same.
+/// Returns the part of a lock's `value` that identifies its holder. For a shared lock, this is the
+/// same whoever the readers are.
 pub(crate) fn holder_id(value: &[u8]) -> &[u8] {
     match value.strip_prefix(SHARED.as_bytes()) {
         Some([b'\n', ..]) => SHARED.as_bytes(),
@@ -312,8 +317,8 @@ pub(crate) fn holder_id(value: &[u8]) -> &[u8] {
 /// The length of the random part of a value.
 const RANDOM_PART_LEN: usize = 27;
 
-/// The value of one attempt: the readable owner, a colon, 20 random bytes in base64. With a short
-/// owner this is at most the 44 bytes that Redis keeps in one piece.
+/// Builds the value for one attempt: the readable owner, a colon, and 20 random bytes in base64.
+/// With a short owner, this fits in the 44 bytes that Redis stores in a single allocation.
 pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
     let mut value = vec![b':'; owner.len() + 1 + RANDOM_PART_LEN];
     value[..owner.len()].copy_from_slice(owner.as_bytes());
@@ -339,7 +344,8 @@ pub(crate) fn default_owner() -> String {
     format!("{host}:{}", std::process::id())
 }
 
-/// Returns `owner` as an error shows it, if it is too long or would make values hard to read.
+/// If `owner` is too long or would make values hard to read, returns it formatted for an error
+/// message.
 pub(crate) fn format_owner_if_invalid(owner: &str) -> Option<String> {
     let is_valid = owner.len() <= 128 && is_printable(owner);
     (!is_valid).then(|| shorten(owner).escape_debug().to_string())
@@ -363,7 +369,8 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
     }
 }
 
-/// Returns how a message names the `owner` of a lock, which is a marker if readers hold it.
+/// Returns the `owner` of a lock as a message should show it, replacing the marker of a shared lock
+/// with "readers".
 pub fn holder_in_words(owner: &str) -> &str {
     if owner == SHARED { "readers" } else { owner }
 }
@@ -373,7 +380,8 @@ pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
     owner_part(value).is_some()
 }
 
-/// Returns a `value` of this crate without its random end.
+/// Strips the random suffix from `value`. Returns `None` if the value is not in this crate's
+/// format.
 fn owner_part(value: &[u8]) -> Option<&[u8]> {
     let own = value
         .len()
@@ -389,12 +397,13 @@ fn owner_part(value: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Shortens a name for messages: at most [`MAX_SHOWN_BYTES`] bytes, then the full length.
+/// Truncates a long name to [`MAX_SHOWN_BYTES`] for use in messages, and appends its full length.
 pub(crate) fn shorten(name: &str) -> String {
     shorten_with_length(name, name.len())
 }
 
-/// Shortens `name`, which shows a value of `length` bytes.
+/// Like [`shorten`], but reports `length` as the full length, because `name` may be an escaped form
+/// of the value.
 fn shorten_with_length(name: &str, length: usize) -> String {
     if name.len() <= MAX_SHOWN_BYTES {
         return name.to_owned();

@@ -1,4 +1,4 @@
-//! How long a node that may have forgotten its locks does not vote.
+//! The restart guard, which keeps a node from voting while it may have forgotten valid locks.
 //!
 //! Redlock is only safe if a node that lost its memory does not vote before the longest lease that
 //! it may have granted is over.
@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 
-/// How long a restarted node is kept from voting on new locks. This period is called its
-/// *quarantine*.
+/// How long a restarted node is kept from voting on new locks. During this period, the node fails
+/// with [`Cause::Quarantined`](crate::Cause::Quarantined).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestartGuard {
@@ -28,7 +28,7 @@ pub enum RestartGuard {
     Off,
 }
 
-/// What a server reports about its start. Some Redis-compatible services leave out a part.
+/// What a server reports about when it started. Some Redis-compatible services omit part of this.
 #[derive(Clone, Debug)]
 pub(crate) struct Start {
     /// An id that changes at every start.
@@ -41,8 +41,8 @@ pub(crate) struct Start {
 }
 
 impl Start {
-    /// The shortest time for which the server can have been up. Without an uptime a restart cannot
-    /// be recognised.
+    /// Returns a lower bound on the server's uptime. If the server reports no uptime, a restart
+    /// cannot be detected, so it is treated as having always been up.
     fn min_uptime(&self) -> Duration {
         let Some(seconds) = self.uptime else {
             return Duration::MAX;
@@ -58,7 +58,8 @@ impl Start {
         Duration::from_secs(seconds).saturating_sub(self.clock_difference.saturating_mul(times))
     }
 
-    /// Whether `later`, reported after `passed`, is about the same start.
+    /// Whether the report `later`, which arrived `passed` after this one, describes the same server
+    /// start.
     fn is_same_start_as(&self, later: &Self, passed: Duration) -> bool {
         match (&self.run_id, &later.run_id, self.uptime.zip(later.uptime)) {
             (Some(run_id), Some(later), _) => run_id == later,
@@ -74,7 +75,7 @@ impl Start {
     }
 }
 
-/// Whether the server that was seen last on a node votes.
+/// Tracks the restart guard of the server that was last seen on a node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quarantine {
     server: Option<ObservedServer>,
@@ -85,13 +86,13 @@ struct ObservedServer {
     /// The last report, and when it came.
     start: Start,
     reported_at: Moment,
-    /// When the client has seen the server first, and for how long it had been up by then.
+    /// When the client first saw the server, and how long it had been up at that point.
     first_seen_at: Moment,
     up_for: Duration,
-    /// How long the server does not vote after its start.
+    /// How long the server is kept from voting after it starts.
     length: Duration,
     has_ended: bool,
-    /// Whether the reason for the quarantine is a promotion, and not a start.
+    /// Whether the restart guard was triggered by a promotion rather than a start.
     is_after_promotion: bool,
 }
 
@@ -106,12 +107,12 @@ impl Quarantine {
     /// Updates the state with a server's report at `now`. `was_promoted` says that it was a replica
     /// until now.
     ///
-    /// The quarantine lasts for `length` from the server's start, and at most from the time at
-    /// which this client has seen the server first. It ends with the first report after that. Until
-    /// then a later report can only make it longer, because the client may hear of longer leases.
+    /// The restart guard lasts for `length`, counted from the server's start, or at the latest from
+    /// when this client first saw the server. It ends with the first report after that time. Until
+    /// then, later reports can only make it longer, because the client may learn of longer leases.
     ///
-    /// The uptime counts only for the first server that this client sees on the node: a later one
-    /// has replaced it.
+    /// The uptime is only trusted for the first server that this client sees on the node, because
+    /// any later server has replaced that one.
     pub(crate) fn observe(
         &mut self,
         start: Start,
@@ -154,15 +155,16 @@ impl Quarantine {
         });
     }
 
-    /// Notes that the server has been the primary only for `age`. The quarantine then lasts at
-    /// least as if the server had started that long ago, also if an earlier one has ended.
+    /// Records that the server became the primary only `age` ago. The restart guard then lasts at
+    /// least as long as if the server had started at that time, even if an earlier restart guard
+    /// has already ended.
     pub(crate) fn promoted(&mut self, age: Duration, now: Moment) {
         let Some(server) = &mut self.server else {
             return;
         };
         let until = now.after(server.length.saturating_sub(age));
         if until > server.guard_ends_at().max(now) {
-            // If the server has started at about the same time, its start is the reason to tell.
+            // If the server also started at about that time, report the start as the reason.
             let is_much_later = until.since(server.guard_ends_at()) > Duration::from_secs(2);
             server.is_after_promotion |= server.has_ended || is_much_later;
             (server.first_seen_at, server.up_for, server.has_ended) = (now, age, false);
@@ -175,13 +177,14 @@ impl Quarantine {
             .is_some_and(|server| server.is_after_promotion)
     }
 
-    /// Whether the node does not vote. It needs no clock, because only a report ends a quarantine.
+    /// Whether the restart guard is keeping the node from voting. This needs no clock, because only
+    /// a report from the server can end the restart guard.
     pub(crate) fn is_on(&self) -> bool {
         self.server.as_ref().is_some_and(|server| !server.has_ended)
     }
 
-    /// How long the node still does not vote. Zero if only the last report is missing; `None` if it
-    /// votes.
+    /// Returns how much longer the node is kept from voting, or `None` if it votes. Zero means that
+    /// the time is up and only the final report is missing.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
         let server = self.server.as_ref().filter(|_| self.is_on())?;
         Some(server.guard_ends_at().since(now))

@@ -16,7 +16,7 @@ const MAX_SUBSCRIBED_PAUSE: Duration = Duration::from_secs(1);
 /// Shortest pause: about the round trip that another client needs to finish its attempt.
 const MIN_PAUSE: Duration = Duration::from_millis(2);
 
-/// Whether the nodes tell a waiting task of releases.
+/// Whether the nodes notify a waiting task when the lock is released.
 #[derive(Clone, Copy)]
 pub(super) enum NoticeStatus {
     /// A quorum of nodes has confirmed the subscription.
@@ -27,10 +27,10 @@ pub(super) enum NoticeStatus {
     Missing,
 }
 
-/// What a failed attempt has found on the nodes.
+/// What a failed attempt learned from the nodes, which decides when to retry.
 #[derive(Default)]
 pub(crate) struct RetryHints {
-    /// The rest of the holder's lease, if the lock is held.
+    /// The time left on the holder's lease, if the lock is held.
     pub(crate) free_in: Option<Duration>,
     /// The tie, if rivals may have split the nodes.
     pub(crate) tie: Option<Tie>,
@@ -63,7 +63,7 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Returns the pause after an attempt that has left `retry_hints`.
+    /// Returns how long to pause after an attempt that failed with these `retry_hints`.
     pub(super) fn pause_after(
         &mut self,
         retry_hints: RetryHints,
@@ -92,15 +92,15 @@ impl Backoff {
         self.next_pause(retry_hints.free_in, notices, now, rng)
     }
 
-    /// Notes the value that an attempt has found on the nodes, if any.
+    /// Records the holder's value that an attempt found, and when that value was first seen.
     fn record_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
             self.holder = holder.map(|value| (value, now));
         }
     }
 
-    /// Returns the next pause. The pause ends at the latest just after `free_in`, when the holder's
-    /// lease expires.
+    /// Returns the next pause, cutting it short so that it ends just after the holder's lease
+    /// expires in `free_in`.
     fn next_pause(
         &mut self,
         free_in: Option<Duration>,

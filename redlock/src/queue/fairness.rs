@@ -5,8 +5,8 @@
 //! A ignores the release by B, and asks after the release by C. B and C count in the same way, so
 //! after each release exactly one process asks, and no round is lost.
 //!
-//! The count is only a hint, because a process may stop waiting. So a process that gives way also
-//! polls, after [`YIELD_PERIOD`] or after the time that it expects a turn to take.
+//! The count is only a hint, because a process may stop waiting. A process that yields therefore
+//! also polls, either after [`YIELD_PERIOD`] or after the time that it expects a turn to take.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ struct OtherProcesses {
     /// How long another process's turn may take: 1.5 times this process's last turn, up to
     /// `MAX_TURN_LENGTH`.
     turn_length: Duration,
-    /// When this process released the lock. `None` once it has given way.
+    /// When this process released the lock. Cleared once it has yielded to the others.
     released_at: Option<Moment>,
 }
 
@@ -47,12 +47,13 @@ struct OtherProcesses {
 pub(super) struct YieldTimes {
     /// What is left of [`YIELD_PERIOD`].
     pub(super) left: Duration,
-    /// How long the next turn may take. `None` if that turn may have ended unnoticed.
+    /// How long the next turn may take, or `None` if that turn may already have ended without this
+    /// process noticing.
     pub(super) turn_length: Option<Duration>,
 }
 
 impl Fairness {
-    /// Notes that another process holds the lock on `keys`.
+    /// Records that another process holds the lock on `keys`.
     pub(super) fn record_other_holder(&self, keys: &[String], now: Moment) {
         self.others.update(keys, |old| {
             Some(OtherProcesses {
@@ -62,8 +63,8 @@ impl Fairness {
         });
     }
 
-    /// Notes that this process has released a lock after `held_for`, while `listeners` other
-    /// processes waited.
+    /// Records that this process released a lock after holding it for `held_for`, while `listeners`
+    /// other processes were waiting.
     pub(super) fn record_own_release(
         &self,
         keys: &[String],
@@ -100,7 +101,8 @@ impl Fairness {
         (others.turns > 0).then_some(others.turn_length)
     }
 
-    /// Returns how long to let other processes go first, at most once after each release.
+    /// Returns how long to let other processes go first. After each release, only one call can
+    /// return `Some`.
     pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<YieldTimes> {
         let others = self.others.get(keys).filter(|others| others.turns > 0)?;
         let absence = now.since(others.released_at?);
@@ -126,8 +128,8 @@ impl Fairness {
         seen_at.is_some_and(|at| now.since(at) < CONTENTION_WINDOW)
     }
 
-    /// Whether other processes may wait for the lock on `keys`, which this process has had for
-    /// `held_for`.
+    /// Whether other processes might be waiting for the lock on `keys`, which this process has held
+    /// for `held_for`.
     pub(super) fn may_be_wanted(&self, keys: &[String], held_for: Duration, now: Moment) -> bool {
         held_for >= CONTENTION_WINDOW || self.is_contended(keys, now)
     }

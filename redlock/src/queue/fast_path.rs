@@ -1,13 +1,14 @@
-//! The first attempt of a task that finds its queue unused. Most locks are free, so such a task
-//! takes a ticket only if this attempt fails.
+//! The fast path for a task that finds its queue unused. Most locks are free, so the task makes an
+//! attempt right away, and only joins the queue if that attempt fails.
 
 use super::ticket::TURN_CHECK_GRACE_PERIOD;
 use super::{Keys, ResourceQueue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::lease::Lease;
 
-/// Keeps the front of a queue. Tasks that arrive meanwhile wait until this value is dropped, or
-/// until the attempt must be over, because its future may no longer be polled.
+/// Reserves the front of a queue during a fast-path attempt. Tasks that arrive in the meantime wait
+/// until this value is dropped or the attempt's deadline passes. The deadline is needed because the
+/// attempt's future may no longer be polled.
 pub(crate) struct FastPathAttempt<'a> {
     queue: &'a WaitQueue,
     keys: &'a Keys,
@@ -18,8 +19,8 @@ pub(crate) struct FastPathAttempt<'a> {
 }
 
 impl WaitQueue {
-    /// Lets a writer ask for `keys` at once. `None` if this process uses them, or other processes
-    /// go first.
+    /// Lets a writer ask the nodes for `keys` without queueing. Returns `None` if this process is
+    /// already using the keys, or if it is another process's turn.
     pub(crate) fn start_fast_path<'a>(
         &'a self,
         keys: &'a Keys,

@@ -1,5 +1,5 @@
-//! Lets one reader of the process ask for a new claim at a time. Readers that do not wait in a
-//! queue, as after `try_lock_shared`, can then join its claim.
+//! Lets only one reader in the process ask for a new claim at a time. Readers that do not wait in a
+//! queue, such as those from `try_lock_shared`, can then join that claim.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use super::Keys;
 
-/// The readers that ask for a new claim now, at most one for each resource.
+/// The readers that are currently asking for a new claim, at most one per resource.
 #[derive(Default)]
 pub(crate) struct FirstReaders {
     /// Each channel is closed when its attempt is over.
@@ -25,9 +25,9 @@ pub(crate) struct FirstReader<'a> {
 }
 
 impl FirstReaders {
-    /// Makes the caller the first reader of `keys`. If another reader is first, waits for the end
-    /// of that reader's attempt and returns `None`. Waits at most `limit`, because that reader's
-    /// future may not be polled.
+    /// Makes the caller the first reader of `keys`. If another reader got there first, waits for
+    /// its attempt to end and returns `None`. The wait is capped at `limit`, because the other
+    /// reader's future may no longer be polled.
     pub(crate) async fn become_first_or_wait<'a>(
         &'a self,
         keys: &'a Keys,

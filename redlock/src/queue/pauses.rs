@@ -1,8 +1,8 @@
 //! Fair turns between processes on nodes that send no release notices.
 //!
-//! Without notices, a process cannot know whether others wait. So after it has had a lock for 100
-//! ms, it leaves the lock free for two poll intervals, and every waiting process polls during that
-//! pause.
+//! Without notices, a process cannot tell whether others are waiting. So once it has held a lock
+//! for 100 ms, it leaves the lock free for two poll intervals, which is long enough for every
+//! waiting process to poll.
 //!
 //! The interval grows with the time that the lock is held. After 100 ms, waiters poll every 8 ms
 //! and the pause is 16 ms. After 1.6 s or more, they poll every 100 ms and the pause is 200 ms.
@@ -17,8 +17,8 @@ const MAX_STREAK_WITHOUT_PAUSE: Duration = Duration::from_millis(100);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(8);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Returns the longest time between the attempts of a waiting process that has seen the same holder
-/// for the time `held`.
+/// Returns the maximum interval between a waiting process's attempts, given that it has seen the
+/// same holder for `held`.
 pub(super) fn poll_interval(held: Duration) -> Duration {
     (held / 16).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)
 }
@@ -38,7 +38,8 @@ struct LeaseStreak {
 }
 
 impl LeaseStreak {
-    /// Returns the end of a pause that every waiting process notices.
+    /// Returns when the pause after this streak ends. The pause is long enough for every waiting
+    /// process to notice it.
     fn pause_end(self) -> Moment {
         self.end
             .after(2 * poll_interval(self.end.since(self.start)))
@@ -46,7 +47,8 @@ impl LeaseStreak {
 }
 
 impl FairnessPauses {
-    /// Notes that this process releases the lock on `keys`, which it has had since `claimed_at`.
+    /// Records that this process is releasing the lock on `keys`, which it has held since
+    /// `claimed_at`.
     pub(super) fn record_release(&self, keys: &[String], claimed_at: Moment, now: Moment) {
         self.streaks.update(keys, |last| {
             let continued = last.filter(|last| claimed_at < last.pause_end());

@@ -1,4 +1,4 @@
-//! When this process asks for a resource again.
+//! Schedules this process's next attempt on a resource.
 //!
 //! The schedule belongs to the queue and not to a task. With `lock_any`, the first task of a queue
 //! often leaves because it has got another name. If each task had its own schedule, every new first
@@ -15,22 +15,25 @@ pub(super) struct RetrySchedule {
     pub(super) backoff: Backoff,
 }
 
-/// What this process expects of an attempt.
+/// The state in which this process expects its next attempt to find the lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ExpectedLockState {
     /// The name was released, or was not tried yet.
     #[default]
     Free,
-    /// An attempt is under way. It is over by this time, unless its future is not polled.
+    /// An attempt is in progress. It will have ended by this time, unless its future is no longer
+    /// polled.
     Asked(Moment),
-    /// Another process has the name, or goes first. The next attempt is due at this time.
+    /// Another process holds the lock, or it is that process's turn. The next attempt is due at
+    /// this time.
     Taken(Moment),
     /// The last attempt ended in a tie. The next one is due at this time, or after a release.
     Tied(Moment),
 }
 
 impl RetrySchedule {
-    /// Returns when the next attempt is due. `None`, which sorts first, if the name seems free.
+    /// Returns when the next attempt is due, or `None` if the lock seems to be free. `None` sorts
+    /// before any time.
     pub(super) fn due_at(&self) -> Option<Moment> {
         match self.expected {
             ExpectedLockState::Free => None,
@@ -48,8 +51,8 @@ impl RetrySchedule {
         }
     }
 
-    /// Schedules the retry after a tie. Only a release makes it due sooner. The start of a
-    /// subscription does not, because that comes at the same moment for all rivals.
+    /// Schedules the retry after a tie. Only a release can bring it forward. The start of a
+    /// subscription cannot, because that happens at the same moment for all rivals.
     pub(super) fn schedule_after_tie(&mut self, next_at: Moment) {
         if self.expected != ExpectedLockState::Free {
             self.expected = ExpectedLockState::Tied(next_at);
@@ -78,8 +81,9 @@ impl RetrySchedule {
         }
     }
 
-    /// Schedules a poll for a task of `lock_any`, after a release at which another process is next.
-    /// That process may have got a different name meanwhile, and then leaves this name free.
+    /// Schedules a poll for a `lock_any` task after a release, when it is another process's turn.
+    /// That process may have acquired a different name in the meantime, which would leave this one
+    /// free.
     pub(super) fn on_other_turn(&mut self, now: Moment) {
         self.expected = ExpectedLockState::Taken(now.after(YIELD_PERIOD));
     }

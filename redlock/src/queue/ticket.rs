@@ -17,10 +17,10 @@ use crate::lease::Lease;
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::owner_of;
 
-/// How often a waiting task checks its turn. This shows the tasks behind it that its future is
-/// polled.
+/// How often a waiting task checks whether it is its turn. These checks also show the tasks behind
+/// it that its future is still being polled.
 pub(super) const TURN_CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// How late a task may check its turn and still count as polled.
+/// How late a task's check may be before the task is assumed to be no longer polled.
 pub(super) const TURN_CHECK_GRACE_PERIOD: Duration = Duration::from_millis(250);
 
 /// Whether a task may ask the nodes for a resource.
@@ -35,7 +35,7 @@ pub(super) enum AskDecision {
     Wait(Duration),
 }
 
-/// Whether a task will check the queue again.
+/// How many more attempts a waiting task can make.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AttemptsLeft {
     /// The task's wait is over, but it has not asked the nodes yet. It gets one attempt.
@@ -50,13 +50,13 @@ pub(super) struct Waiter {
     pub(super) wake: Notify,
     /// The lease that was handed over.
     pub(super) lease: Mutex<Option<Lease>>,
-    /// When the task checks its turn again, if its future is polled. A future that is kept but not
-    /// polled must not block other waiters.
+    /// When the task will next check its turn, provided that its future is polled. This is tracked
+    /// so that a future that is kept but never polled cannot block other waiters.
     pub(super) next_check_by: Mutex<Moment>,
     /// Whether the task waits in several queues, for any one of their names.
     pub(super) has_alternatives: bool,
-    /// Whether later tasks may pass this task. While it asks the nodes for `gpu:0`, they may take
-    /// `gpu:1`.
+    /// Whether later tasks may overtake this one. For example, they may take `gpu:1` while this
+    /// task is asking the nodes for `gpu:0`.
     pub(super) can_be_overtaken: AtomicBool,
 }
 
@@ -90,7 +90,7 @@ impl Waiter {
     }
 }
 
-/// A place in a queue. Its owner must call [`leave`](Self::leave) at the end.
+/// A task's place in one queue. The owner must call [`leave`](Self::leave) when it stops waiting.
 pub(super) struct Ticket<'a> {
     queue: &'a Arc<WaitQueue>,
     pub(super) keys: &'a Keys,
@@ -114,7 +114,8 @@ impl<'a> Ticket<'a> {
         }
     }
 
-    /// Moves this task to the front of the queue, as one whose attempt ends by `deadline`.
+    /// Moves this task to the front of the queue, and records that its attempt will end by
+    /// `deadline`.
     pub(super) fn move_to_front(&self, deadline: Moment) {
         self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
@@ -162,7 +163,8 @@ impl<'a> Ticket<'a> {
         })
     }
 
-    /// Returns when to check again, if other tasks of this process keep this one from asking.
+    /// If other tasks in this process prevent this one from asking the nodes, returns how long to
+    /// wait before checking again.
     fn delay_for_local_tasks(
         &self,
         queue: &mut ResourceQueue,
@@ -236,7 +238,7 @@ impl<'a> Ticket<'a> {
         });
     }
 
-    /// Notes a failed attempt, and schedules the next one.
+    /// Records a failed attempt, and schedules the next one.
     pub(super) fn record_failure(&self, error: &LockError, mut retry_hints: RetryHints) {
         let now = self.now();
         if matches!(error, LockError::Contended { .. }) {
@@ -323,7 +325,7 @@ impl<'a> Ticket<'a> {
         }
     }
 
-    /// Returns whether the nodes tell this queue of releases.
+    /// Returns whether the nodes notify this queue of releases.
     fn notice_status(&self) -> NoticeStatus {
         if !self.queue.nodes.quorum_publishes_releases() {
             NoticeStatus::Missing
@@ -345,8 +347,9 @@ impl<'a> Ticket<'a> {
         })
     }
 
-    /// Returns the error of a task that never had a turn. This process holds the lock called
-    /// `name`, or the last attempt of another task failed, or other tasks came first.
+    /// Returns the error for a task that never got a turn. Either this process holds the lock, or
+    /// another task's last attempt failed, or other tasks were ahead in the queue. The error refers
+    /// to the lock as `name`.
     pub(super) fn timeout_cause(&self, name: &str) -> LockError {
         let now = self.now();
         self.queue.with_queue(self.keys, |queue| {
@@ -379,8 +382,8 @@ impl<'a> Ticket<'a> {
         })
     }
 
-    /// Leaves the queue. Returns a lease that was handed over in the same moment, which must be
-    /// ended.
+    /// Leaves the queue. If a lease was handed over at the same moment, returns it, and the caller
+    /// must end it.
     #[must_use = "a lease that was handed over must be ended"]
     pub(super) fn leave(&self) -> Option<Lease> {
         let now = self.now();

@@ -1,7 +1,8 @@
-//! The places of a waiting task: one in the queue of each resource that it can use.
+//! A waiting task's tickets: one place in the queue of each resource that it could use.
 //!
-//! All places have the same [`Waiter`], so a release of any resource wakes the task, and only one
-//! lease at a time is handed to it. The task asks the nodes for one resource at a time.
+//! All tickets share one [`Waiter`], so releasing any of the resources wakes the task, and the task
+//! is never handed more than one lease at a time. It also asks the nodes for only one resource at a
+//! time.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -35,7 +36,8 @@ pub(crate) enum Turn {
     },
 }
 
-/// The places of one task. Its owner must call [`leave`](Self::leave) at the end.
+/// A task's places in all of its queues. The owner must call [`leave`](Self::leave) when it stops
+/// waiting.
 pub(crate) struct Tickets<'a> {
     queue: &'a WaitQueue,
     waiter: Arc<Waiter>,
@@ -87,7 +89,8 @@ impl<'a> Tickets<'a> {
         }
     }
 
-    /// Takes the place of a `fast_path` whose attempt has failed: the front of the only queue.
+    /// Takes over from a failed `fast_path` attempt, by moving this task to the front of its only
+    /// queue.
     pub(crate) fn continue_after_fast_path(&mut self, fast_path: FastPathAttempt<'_>) {
         let deadline = self.queue.attempt_deadline(self.now());
         *self.waiter.next_check_by.lock() = deadline;
@@ -97,8 +100,8 @@ impl<'a> Tickets<'a> {
         drop(fast_path);
     }
 
-    /// Waits for a turn, and returns it with the number of its resource. `None` if the wait ends
-    /// before. The first attempt is made even if no time is left.
+    /// Waits for this task's turn, and returns it along with the index of its resource. Returns
+    /// `None` if the time runs out first. The first attempt is made even if no time is left.
     ///
     /// Cancel-safe: a lease that was handed over stays with the tickets.
     pub(crate) async fn next_turn(&mut self) -> Option<(usize, Turn)> {
@@ -128,14 +131,14 @@ impl<'a> Tickets<'a> {
         self.until.map(|until| until.since(self.now()))
     }
 
-    /// Notes that the attempt for the resource with this number has won `lease`, or that the task
-    /// has taken it over.
+    /// Records that the task has won `lease` on the resource at index `number`, or taken it over
+    /// from another task.
     pub(crate) fn record_win(&mut self, number: usize, lease: &Lease) {
         self.asking = None;
         self.tickets[number].record_win(lease);
     }
 
-    /// Notes that the attempt for the resource with this number has failed, and schedules the next.
+    /// Records a failed attempt on the resource at index `number`, and schedules the next one.
     pub(crate) fn record_failure(
         &mut self,
         number: usize,
@@ -154,12 +157,14 @@ impl<'a> Tickets<'a> {
         ticket.wake_first();
     }
 
-    /// Returns why the task has not got the resource with this number, which is called `name`.
+    /// Returns the error that explains why the task did not get the resource at index `number`. The
+    /// error refers to the resource as `name`.
     pub(crate) fn timeout_cause(&self, number: usize, name: &str) -> LockError {
         self.tickets[number].timeout_cause(name)
     }
 
-    /// Leaves all queues. Returns the leases that were handed over meanwhile, which must be ended.
+    /// Leaves all queues. Returns any leases that were handed over in the meantime, which the
+    /// caller must end.
     #[must_use = "a lease that was handed over must be ended"]
     pub(crate) fn leave(&self) -> Vec<Lease> {
         if let Some(number) = self.asking {
@@ -233,7 +238,7 @@ impl<'a> Tickets<'a> {
         }
     }
 
-    /// Waits until this task is woken, at most `pause`.
+    /// Sleeps until this task is woken, but no longer than `pause`.
     async fn sleep_until_woken(&self, pause: Duration) {
         let pause = self.time_left().map_or(pause, |left| left.min(pause));
         *self.waiter.next_check_by.lock() = self.now().after(pause);

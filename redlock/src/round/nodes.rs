@@ -18,7 +18,7 @@ use crate::rng::Rng;
 
 /// How much longer a round may take while connections come up.
 pub(crate) const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
-/// How often [`Nodes::flush_releases`] checks whether all releases have their responses.
+/// How often [`Nodes::flush_releases`] checks whether the nodes have responded to every release.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// All nodes of a manager, in a fixed order.
@@ -68,14 +68,14 @@ impl Nodes {
         self.nodes.iter().map(|node| node.status())
     }
 
-    /// Each node's name, and why it does not vote, if it does not.
+    /// Returns each node's name, along with the cause if the node is not voting.
     pub(crate) fn ineligibility_causes(&self) -> impl Iterator<Item = (String, Option<Cause>)> {
         self.nodes
             .iter()
             .map(|node| (node.name().to_owned(), node.status().ineligible))
     }
 
-    /// For each node, why it does not vote, if it does not.
+    /// Returns, for each node, the failure that keeps it from voting, or `None` if it is voting.
     pub(crate) fn ineligibility_failures(&self) -> impl Iterator<Item = Option<NodeFailure>> {
         self.names().zip(self.statuses()).map(|(node, status)| {
             Some(NodeFailure {
@@ -95,8 +95,8 @@ impl Nodes {
         self.statuses().filter(votes).count() >= self.quorum()
     }
 
-    /// Starts a round: sends to each node what `request_for` returns for its number. A node that is
-    /// not asked counts as failed.
+    /// Starts a round by sending each node the request that `request_for` returns for its index. A
+    /// node that gets no request counts as failed.
     pub(crate) fn start_round(
         &self,
         request_for: impl FnMut(usize) -> Option<Request>,
@@ -104,7 +104,8 @@ impl Nodes {
         self.start_round_with_callback(None, request_for)
     }
 
-    /// Like [`start_round`](Self::start_round), and calls `on_decided` when the round is decided.
+    /// Like [`start_round`](Self::start_round), but also calls `on_decided` once the round is
+    /// decided.
     pub(crate) fn start_round_with_callback(
         &self,
         on_decided: Option<OnDecided>,
@@ -115,9 +116,9 @@ impl Nodes {
         round
     }
 
-    /// Starts a round that sends `request` to each node for whose number `condition` holds. A
-    /// request that has to wait in this process, for example for a new connection, leaves only if
-    /// the condition still holds then.
+    /// Starts a round that sends `request` to each node whose index satisfies `condition`. If the
+    /// request has to wait in this process, for example for a new connection, the condition is
+    /// checked again before it is sent.
     pub(crate) fn start_round_if(
         &self,
         condition: impl Fn(usize) -> bool + Send + Sync + 'static,
@@ -131,10 +132,11 @@ impl Nodes {
         round
     }
 
-    /// Takes back the acquire of `round`: sends `release` to each node that may hold a key.
+    /// Undoes the acquire in `round` by sending `release` to each node that may have set a key.
     ///
-    /// If the acquire still waits in this process, neither request is sent. Otherwise a node that
-    /// has fallen behind would work for attempts that are over, while the new ones time out too.
+    /// If the acquire is still queued in this process, neither request is sent. Otherwise a node
+    /// that has fallen behind would spend its time on abandoned attempts, and the new ones would
+    /// time out too.
     pub(crate) fn undo_acquire(&self, round: &Arc<Round>, release: &Request) {
         round.withdraw();
         let round = Arc::clone(round);
@@ -162,7 +164,7 @@ impl Nodes {
     }
 
     /// Waits like [`wait_adaptively`](Self::wait_adaptively), and returns the responses. Nodes that
-    /// are silent count as failed.
+    /// have not responded count as failed.
     pub(crate) async fn wait(
         &self,
         round: &Round,
@@ -173,11 +175,12 @@ impl Nodes {
         round.snapshot(self.wait_adaptively(round, until, limit, extra).await)
     }
 
-    /// Waits for `until`, at most `limit`. Returns the limit that has applied.
+    /// Waits up to `limit` for the round to reach `until`, and returns the limit that actually
+    /// applied.
     ///
-    /// The wait is longer in two cases. If the node timeout of a silent node has grown beyond
-    /// `limit`, that timeout applies. If a silent node had to connect or load its script meanwhile,
-    /// up to `extra` is added.
+    /// The wait is extended in two cases, both involving a node that has not responded yet. If that
+    /// node's timeout has grown beyond `limit`, the longer timeout applies. If the node had to
+    /// connect or load its script in the meantime, up to `extra` is added.
     pub(crate) async fn wait_adaptively(
         &self,
         round: &Round,
@@ -224,8 +227,8 @@ impl Nodes {
         silent.map(|node| self.status(node))
     }
 
-    /// Returns the error for a node that has not responded within `limit`. It names the setting, if
-    /// that was the limit.
+    /// Returns the error for a node that did not respond within `limit`. The message mentions
+    /// `node_timeout` if the limit came from that setting.
     pub(super) fn timeout_error(&self, limit: Duration) -> NodeError {
         let timeouts = self.limits.node_timeout..=self.limits.longest_node_timeout;
         let setting = if timeouts.contains(&limit) {
@@ -251,7 +254,7 @@ impl Nodes {
             .collect()
     }
 
-    /// Returns for each node its lock keys that begin with `prefix`.
+    /// Returns each node's lock keys that start with `prefix`.
     pub(crate) async fn held_keys(&self, prefix: &str) -> Vec<Result<Vec<String>, NodeError>> {
         let step_limit = self
             .limits
@@ -278,9 +281,9 @@ impl Nodes {
         delivered >= self.quorum()
     }
 
-    /// Blocks until connected nodes have responded to every release, at most the node timeout. Does
-    /// not wait for simulated nodes or on the background thread, because no response could arrive
-    /// meanwhile.
+    /// Blocks for up to the node timeout, until the connected nodes have responded to every
+    /// release. With simulated nodes or on the background thread, it returns immediately, because
+    /// no response could arrive while it blocked.
     pub(crate) fn flush_releases(&self) {
         if self.clock != Clock::System || background::is_background_thread() {
             return;

@@ -12,7 +12,7 @@ use crate::rng::Rng;
 /// The shortest pause. Timers count in milliseconds, so shorter pauses would all end together.
 const MIN_PAUSE: Duration = Duration::from_millis(2);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// The first pause lasts from one round trip to this many.
+/// The first pause lasts between one round trip and this many.
 const MAX_FIRST_PAUSE_ROUND_TRIPS: u32 = 3;
 
 /// A round in which one node granted the lock, another rejected it, and no value has a quorum.
@@ -20,19 +20,21 @@ const MAX_FIRST_PAUSE_ROUND_TRIPS: u32 = 3;
 /// A real holder can look the same, if some of the nodes that have its key are down.
 #[derive(Clone)]
 pub(crate) struct Tie {
-    /// The time of the slowest response, limited so that the first pause fits its bounds.
+    /// The slowest response time, clamped so that the first pause stays between `MIN_PAUSE` and
+    /// `MAX_PAUSE`.
     round_trip: Duration,
     /// How long the attempt kept its keys. That is a whole node timeout if a node hangs.
     attempt_duration: Duration,
     /// The values that blocked the attempt.
     rivals: Vec<Vec<u8>>,
-    /// Whether the attempt's own value sorts before those values. Values end in random bytes, so
-    /// comparing them from the end draws lots, and two rivals agree on the result.
+    /// Whether the attempt's own value sorts before all of the rivals' values. Values end in
+    /// random bytes, so comparing them backwards works like a coin toss on which both rivals
+    /// agree.
     goes_first: bool,
 }
 
-/// How many of the values that blocked an attempt are new since the tie before it. Each attempt of
-/// a rival has a new value, while a holder keeps its own.
+/// How many of the values that blocked an attempt are new since the previous tie. A rival uses a
+/// new value for every attempt, whereas a holder keeps the same one.
 pub(crate) enum NewRivals {
     None,
     Some,
@@ -40,8 +42,8 @@ pub(crate) enum NewRivals {
 }
 
 impl Tie {
-    /// Returns the tie in which the acquire of `claim` has ended after `attempt_duration`. `None`
-    /// for any other outcome, and if too few nodes vote for any client to win.
+    /// Returns the tie if the acquire of `claim`, which took `attempt_duration`, ended in one.
+    /// Returns `None` for any other outcome, or if too few nodes are voting for any client to win.
     pub(crate) fn detect(
         claim: &Claim,
         attempt_duration: Duration,
@@ -56,7 +58,7 @@ impl Tie {
             // The round has timed out, so the missing nodes are silent.
             Outcome::Pending => 0,
         };
-        // The grants alone are no quorum, so any round that passes this test has a rival.
+        // The grants alone fall short of a quorum, so any round that passes this check has a rival.
         if grants == 0 || grants + rivals().count() + may_still_vote < nodes.quorum() {
             return None;
         }
@@ -86,11 +88,11 @@ impl Tie {
         }
     }
 
-    /// Returns the pause after this tie, which follows `earlier_ties` others.
+    /// Returns how long to pause after this tie, given the number of `earlier_ties`.
     ///
-    /// It begins with a round trip, in which the rivals remove their keys, and its upper end
-    /// doubles with each tie. The rival that goes first draws from the lower half of that range,
-    /// and the others from the upper half, so they seldom meet again.
+    /// The pause lasts at least one round trip, so that the rivals can remove their keys, and its
+    /// upper bound doubles with each tie. The rival that goes first picks from the lower half of
+    /// that range and the others pick from the upper half, so they rarely collide again.
     pub(crate) fn pause(&self, earlier_ties: u32, rng: &Rng) -> Duration {
         let spread = MAX_FIRST_PAUSE_ROUND_TRIPS.saturating_mul(2_u32.saturating_pow(earlier_ties));
         let mut max_pause = self.round_trip.saturating_mul(spread);
@@ -109,8 +111,8 @@ impl Tie {
     }
 }
 
-/// Returns the value that has blocked an attempt on a node, or for a list of readers the value of
-/// the last one. A key that never expires is no rival.
+/// Returns the value that blocked an attempt on one node. For a list of readers, this is the last
+/// reader's value. A key that never expires does not count as a rival.
 fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
     let Some(Ok(Reply::Held {
         value,

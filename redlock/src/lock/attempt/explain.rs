@@ -1,4 +1,4 @@
-//! The error of a failed attempt, from the responses of the nodes.
+//! Turns the nodes' responses to a failed attempt into an error.
 
 use super::{Acquisition, Attempt, AttemptFailure};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
@@ -8,12 +8,13 @@ use crate::protocol::resource::{FULL, SHARED, owner_of};
 use crate::round::RoundSnapshot;
 use crate::round::tie::{NewRivals, Tie};
 
-/// The `retry_after` of a tie is as long as the pause after this many earlier ties.
+/// The error for a tie suggests a `retry_after` as long as the pause that would follow this many
+/// earlier ties.
 const TIES_BEFORE_ERROR: u32 = 4;
 
 impl Acquisition<'_> {
-    /// If `failure` is a tie that follows an `earlier` one, uses the two to tell rivals from a
-    /// holder.
+    /// If `failure` is a tie, compares it with the `earlier` one to find out whether the request is
+    /// up against competing attempts or a real holder.
     pub(in crate::lock) fn compare_with_earlier_tie(
         &self,
         failure: &mut AttemptFailure,
@@ -23,7 +24,8 @@ impl Acquisition<'_> {
             return;
         };
         match tie.new_rivals_since(earlier) {
-            // A client holds the lock, or is still trying and will find it free.
+            // The same values blocked both attempts. Their client either holds the lock, or is
+            // still trying and will find it free.
             NewRivals::None => failure.retry_hints.tie = None,
             // A holder may be among the rivals, so the error stays as it is.
             NewRivals::Some => {}
@@ -45,8 +47,8 @@ impl Acquisition<'_> {
 }
 
 impl Attempt<'_> {
-    /// Returns the error of a failed round: contended or unavailable, by what made the quorum
-    /// impossible.
+    /// Returns the error for a failed round: `Contended` or `Unavailable`, depending on what made a
+    /// quorum impossible.
     pub(super) fn explain_failure(&self, snapshot: &RoundSnapshot) -> LockError {
         let held = || snapshot.holders();
         if held().next().is_none()
@@ -83,9 +85,9 @@ impl Attempt<'_> {
         }
     }
 
-    /// Returns an error if a cluster has rejected this attempt because of the attempt's own key.
-    /// Then another node is the same cluster. A cluster has no run id, by which a connection would
-    /// notice that.
+    /// Returns an error if a cluster rejected this attempt because it already had the attempt's own
+    /// key, which means that two of the nodes are the same cluster. Connections cannot detect this
+    /// themselves, because a cluster has no run id.
     pub(super) fn detect_duplicate_cluster(&self, snapshot: &RoundSnapshot) -> Option<LockError> {
         let nodes = &self.acquisition.shared.nodes;
         let clusters = || {

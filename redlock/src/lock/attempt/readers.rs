@@ -1,5 +1,5 @@
-//! The attempt of a reader. It joins the claim that other readers of its process hold, so that the
-//! lock key lists the process once, however many readers it has.
+//! How a reader makes an attempt. It joins the claim that other readers in its process already
+//! hold, so that the lock key lists each process only once, however many readers it has.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,16 +14,18 @@ use crate::protocol::resource::marks;
 use crate::queue::RetryHints;
 use crate::round::{Round, WaitUntil};
 
-/// How much longer than a round a reader waits for the first one, which may have to connect.
+/// How long a reader waits for the first reader's attempt on top of the round timeout, because that
+/// attempt may have to connect.
 const FIRST_READER_CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// Whether a request is that of a reader which needs no value of its own on the nodes.
+/// Whether the request comes from a reader that does not need its own value on the nodes.
 pub(super) fn can_share_claim(options: LockOptions) -> bool {
     options.access == Access::Shared && options.at_least.is_zero() && !options.has_own_owner
 }
 
 impl Acquisition<'_> {
-    /// Joins the readers of this process. Asks for a new claim if that is not possible.
+    /// Joins the other readers in this process if possible, and otherwise asks the nodes for a new
+    /// claim.
     pub(super) async fn attempt_as_reader(
         &self,
         plan: AttemptPlan,
@@ -53,8 +55,9 @@ impl Acquisition<'_> {
         Ok(guard)
     }
 
-    /// Returns a guard under the claim of this process, if a quorum still lists that claim and no
-    /// writer waits. Fails only if the nodes are too slow, because a new claim would not help then.
+    /// Returns a guard that shares this process's claim, provided that a quorum still lists the
+    /// claim and no writer is waiting. Fails only if the nodes are too slow, because asking for a
+    /// new claim would not help in that case.
     async fn join_readers(&self, plan: AttemptPlan) -> Result<Option<Guard>, AttemptFailure> {
         let Some(holder) = self.shared.queue.holder(self.keys) else {
             return Ok(None);
@@ -107,7 +110,7 @@ impl Acquisition<'_> {
         self.shared.nodes.start_round(|_| Some(inspect.clone()))
     }
 
-    /// Whether a quorum has responded to the inspection of the marks, and no response shows one.
+    /// Whether a quorum has responded to `round`, and none of the responses shows a writer's mark.
     async fn finds_no_writer_mark(&self, round: &Round) -> bool {
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.round_timeout(self.options.ttl);

@@ -1,4 +1,4 @@
-//! Tries on each node what a lock does, with a short-lived key.
+//! Takes a trial lock on each node, using a short-lived key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,14 +16,14 @@ use crate::protocol::resource::{Claim, owner_value};
 use crate::round::{RoundSnapshot, WaitUntil};
 use crate::shared::Shared;
 
-/// How long the key lives, if its release does not arrive.
+/// How long the trial key lives if its release never arrives.
 const TRIAL_KEY_TTL: Duration = Duration::from_secs(1);
-/// How many late responses in a row show that a node is too slow. One late response may be a pause
-/// of the client.
+/// How many late responses in a row prove that a node is too slow. A single one could be caused by
+/// a pause in the client.
 const MAX_LOCK_ATTEMPTS: usize = 3;
-/// How many names are tried on a server that may have only some slots of a cluster.
+/// How many names to try on a server that may own only some of a cluster's slots.
 const SHARD_PROBE_KEY_COUNT: usize = 16;
-/// How many keys are read from a whole cluster, so that nearly each shard gets one.
+/// How many keys to read from a whole cluster, which is enough to reach nearly every shard.
 const CLUSTER_SAMPLE_KEY_COUNT: usize = 64;
 
 /// A node's response to `INFO`.
@@ -32,28 +32,29 @@ pub(super) type InfoResult = Result<Option<NodeInfo>, NodeFailure>;
 /// The result of the trial on one node.
 #[derive(Clone, Debug)]
 pub(super) enum TrialResult {
-    /// The node has not sent its report.
+    /// The node was skipped, because its `INFO` request failed.
     NotTried,
     Locked,
-    /// The node has locked, but has sent no notice of the release.
+    /// The lock succeeded, but the node sent no notice of its release.
     LockedWithoutNotice,
     /// The user may use counters, but not the lock key. Other names may be allowed.
     NameForbidden,
-    /// The node is a cluster, and has locked. Another shard has failed in this way.
+    /// The node is a cluster, and the lock succeeded on one shard, but another shard reported this
+    /// failure.
     SomeShardsFail(NodeFailure),
     Failed(NodeFailure),
 }
 
-/// One trial on all nodes.
+/// A trial lock in progress on all nodes.
 pub(super) struct TrialLock<'a> {
     shared: &'a Shared,
     claim: Arc<Claim>,
-    /// For each node. [`TrialResult::Locked`] until a step fails.
+    /// The result for each node, which stays [`TrialResult::Locked`] until a step fails.
     outcomes: Vec<TrialResult>,
 }
 
 impl TrialLock<'_> {
-    /// Returns the outcome for each node.
+    /// Runs the trial, and returns the result for each node.
     pub(super) async fn run(shared: &Shared, reports: &[InfoResult]) -> Vec<TrialResult> {
         let first = |report: &InfoResult| match report {
             Ok(_) => TrialResult::Locked,
@@ -81,8 +82,8 @@ impl TrialLock<'_> {
         trial.outcomes
     }
 
-    /// Fails each node that is one of several shards. The names are always the same, so that the
-    /// result does not depend on the slot of a random one.
+    /// Marks a node as failed if it is just one shard of a cluster. The probe always uses the same
+    /// names, so that the result does not depend on which slot a random name falls into.
     async fn detect_single_shards(&mut self, reports: &[InfoResult]) {
         let may_be_shard =
             |report: &InfoResult| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
@@ -100,8 +101,8 @@ impl TrialLock<'_> {
         }
     }
 
-    /// Reads many keys of each whole cluster, and chooses one for the trial whose shard works.
-    /// Returns the failures, each with the number of its node.
+    /// Reads many keys from each whole cluster, and picks one on a working shard for the trial.
+    /// Returns the failures, each with the index of its node.
     async fn avoid_failed_shards(&mut self) -> Vec<(usize, NodeFailure)> {
         let nodes = &self.shared.nodes;
         let is_cluster = |node| {
@@ -126,8 +127,8 @@ impl TrialLock<'_> {
             || join_all((0..CLUSTER_SAMPLE_KEY_COUNT).map(|_| read(random_claim(self.shared))));
         let mut samples = sample().await;
         if samples.iter().any(|(_, failures)| !failures.is_empty()) {
-            // The first calls to a shard load the script, and one late response may be a pause of
-            // the client.
+            // Sample again, because the first calls to a shard have to load the script, and a
+            // single late response could be caused by a pause in the client.
             samples = sample().await;
         }
         if let Some((claim, _)) = samples.iter().find(|(_, failures)| failures.is_empty()) {
@@ -139,8 +140,8 @@ impl TrialLock<'_> {
             .collect()
     }
 
-    /// Fails each node that is the same as another one. Connections notice that by themselves if
-    /// all nodes have a run id.
+    /// Marks a node as failed if it is the same server as another node. If every node has a run id,
+    /// the connections detect this themselves.
     async fn detect_duplicate_nodes(&mut self, reports: &[InfoResult]) {
         let works = |node: &usize| matches!(self.outcomes[*node], TrialResult::Locked);
         let suspects: Vec<_> = (0..reports.len()).filter(works).collect();
@@ -224,7 +225,7 @@ impl TrialLock<'_> {
         }
     }
 
-    /// Releases the key. Returns the numbers of the nodes that should send a notice.
+    /// Releases the key, and returns the indexes of the nodes that should now send a notice.
     async fn release(&self, tried: &[bool]) -> Vec<usize> {
         let release = Request::Release {
             claim: Arc::clone(&self.claim),
@@ -241,7 +242,8 @@ impl TrialLock<'_> {
         (0..responses.len()).filter(has_released).collect()
     }
 
-    /// Finds out which key a user may not use. Servers before Redis 7.2 do not tell.
+    /// Finds out which key the user is not allowed to use, because servers before Redis 7.2 do not
+    /// name it in their error.
     async fn find_forbidden_keys(&mut self) {
         let is_rejected = |outcome: &TrialResult| matches!(outcome, TrialResult::Failed(failure) if failure.cause == Cause::Auth);
         let rejected: Vec<_> = self.outcomes.iter().map(is_rejected).collect();
@@ -263,7 +265,8 @@ impl TrialLock<'_> {
         }
     }
 
-    /// Sends `request` to the chosen nodes, and waits for all responses, at most the node timeout.
+    /// Sends `request` to the chosen nodes, and waits up to the node timeout for all of them to
+    /// respond.
     async fn ask_chosen_nodes(
         &self,
         request: &Request,
@@ -283,7 +286,6 @@ fn random_claim(shared: &Shared) -> Arc<Claim> {
     shared.new_claim(&Arc::from([key]), Access::Exclusive, None)
 }
 
-/// Returns the start of the trial's keys.
 pub(super) fn trial_key_prefix(shared: &Shared) -> String {
     format!("{}redlock-preflight", shared.prefix)
 }

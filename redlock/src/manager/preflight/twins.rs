@@ -1,4 +1,4 @@
-//! Finds nodes that are one server or one cluster, although no run id says so.
+//! Detects nodes that are really the same server or cluster, when there is no run id to reveal it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use crate::protocol::resource::Claim;
 use crate::round::WaitUntil;
 use crate::shared::Shared;
 
-/// Lets each of the `suspects` set `keys` to a value of its own, for `ttl`. Returns those that then
-/// show the value of another one.
+/// Sets `keys` to a different value on each of the `suspects`, for `ttl`. Returns the nodes that
+/// then show another suspect's value.
 pub(super) async fn find_duplicate_nodes(
     shared: &Shared,
     keys: &Arc<[String]>,

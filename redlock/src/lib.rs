@@ -178,7 +178,7 @@ pub use error::{
     RunError,
 };
 pub use lease::Lease;
-pub use lock::{Guard, LockRequest};
+pub use lock::{Guard, LockRequest, MAX_ANY_NAMES};
 pub use manager::builder::Builder;
 pub use manager::inspect::{Inspection, NodeInspection, NodeState};
 pub use manager::list::{ListedLock, Listing};
@@ -195,7 +195,6 @@ pub use node::redis::RedisNode;
 pub use node::sim::{SimCounts, SimLink, SimNetwork, SimNode};
 #[doc(hidden)]
 pub use node::{Claim, KeyState, NodeError, NodeInfo, Reply, Request, Responder, Role};
-pub use protocol::alternatives::MAX_ANY_NAMES;
 pub use protocol::fencing::{FencingToken, InvalidToken, MAX_FENCE_FLOOR};
 pub use protocol::limits::TtlProblem;
 pub use protocol::resource::Resource;

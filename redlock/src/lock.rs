@@ -5,8 +5,6 @@ mod any;
 mod attempt;
 mod errors;
 pub(crate) mod guard;
-mod mark;
-mod outcome;
 mod settings;
 mod trying;
 mod waiting;
@@ -20,17 +18,15 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use tracing::Instrument as _;
-use tracing::field::debug;
 
+use self::acquire::acquire;
+pub use self::any::MAX_ANY_NAMES;
 pub use self::guard::Guard;
-use self::outcome::RequestRecorder;
 use self::settings::RequestSettings;
 pub(crate) use self::settings::RetryPolicy;
 use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
 use crate::lease::Lease;
-use crate::metrics;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Resource, shorten};
 use crate::shared::Shared;
@@ -336,38 +332,4 @@ impl RequestedNames {
             Self::Any(names) => shorten(&names.join(" or ")).into(),
         }
     }
-}
-
-async fn acquire(
-    shared: Arc<Shared>,
-    wanted: RequestedNames,
-    settings: RequestSettings,
-) -> Result<Guard, LockError> {
-    let label = wanted.label();
-    let settings = settings.validated(&shared.nodes.limits);
-    let ttl = settings
-        .as_ref()
-        .ok()
-        .map(|settings| debug(settings.options.ttl));
-    let span = tracing::debug_span!("lock", resource = &*label, ttl);
-    let recorder = RequestRecorder::new(span.clone());
-    let start = shared.nodes.clock.now();
-    let acquiring = async {
-        let settings = settings.as_ref().map_err(LockError::clone)?;
-        match &wanted {
-            RequestedNames::All(resource) => {
-                acquire::acquire(&shared, resource, &label, settings, start).await
-            }
-            // Box this rare case, so that it does not enlarge the future of every request.
-            RequestedNames::Any(names) => {
-                Box::pin(any::acquire(&shared, names, &label, settings, start)).await
-            }
-        }
-    };
-    let result = acquiring.instrument(span).await;
-    recorder.finish(&result);
-    if result.is_ok() {
-        metrics::record_time_since("redlock_wait_seconds", shared.nodes.clock, start);
-    }
-    result
 }

@@ -1,15 +1,11 @@
 //! The lock manager and its operations.
 
-mod any;
 pub(crate) mod builder;
-mod eviction;
-mod former_names;
 pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod lock_state;
 pub(crate) mod preflight;
 pub(crate) mod votes;
-mod warnings;
 pub(crate) mod watch;
 
 use std::fmt;
@@ -149,6 +145,50 @@ impl Redlock {
     /// ```
     pub fn try_lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
         self.try_lock(resource).into_shared()
+    }
+
+    /// Requests a lock on any one of `names`, waiting until one is free. This works like a
+    /// semaphore, because only as many clients can hold a lock at once as there are names. Call
+    /// [`resource`](crate::Lease::resource) to find out which name you got.
+    ///
+    /// Each name is an ordinary lock with its own tokens, so you can take one out of use by calling
+    /// [`lock`](Self::lock) on it. The request accepts the same options as `lock`.
+    ///
+    /// The request starts at a random name, wakes up when any of the names is released, and never
+    /// keeps more than one. Tasks within a process are served roughly in the order they asked, and
+    /// processes take turns.
+    ///
+    /// You must pass between 1 and [64](crate::MAX_ANY_NAMES) distinct names, or the request fails
+    /// with [`InvalidResource`](crate::LockError::InvalidResource).
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let first = redlock.lock_any(["gpu:0", "gpu:1"]).await?;
+    /// let second = redlock.lock_any(["gpu:0", "gpu:1"]).await?;
+    /// println!("rendering on {} and {}", first.resource(), second.resource());
+    /// assert_ne!(first.resource(), second.resource());
+    /// # Ok(()) }
+    /// ```
+    pub fn lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
+        self.request(any_of_names(names), RetryPolicy::Wait(self.shared.wait))
+    }
+
+    /// Requests a lock like [`lock_any`](Self::lock_any), but without waiting. It tries each name
+    /// once in turn, and then retries any ties as [`try_lock`](Self::try_lock) does. If every name
+    /// is held, the error reports the one whose lease ends first.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let slots = || (0..2).map(|slot| format!("export:{slot}"));
+    /// let busy = [redlock.try_lock_any(slots()).await?, redlock.try_lock_any(slots()).await?];
+    /// assert!(redlock.try_lock_any(slots()).await.unwrap_err().is_contended());
+    /// # drop(busy);
+    /// # Ok(()) }
+    /// ```
+    pub fn try_lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
+        self.request(any_of_names(names), RetryPolicy::TiesOnly)
     }
 
     /// Acquires a lock like [`lock`](Self::lock), but in synchronous code. It blocks the thread for
@@ -292,6 +332,20 @@ impl Redlock {
             None => request,
         }
     }
+}
+
+// Keep this name from earlier releases, so that programs that use it still compile.
+#[doc(hidden)]
+impl Redlock {
+    #[deprecated(note = "use `node_status`")]
+    pub fn standing(&self) -> Vec<(String, Option<Cause>)> {
+        self.node_status()
+    }
+}
+
+fn any_of_names(names: impl IntoIterator<Item = impl AsRef<str>>) -> RequestedNames {
+    let names = names.into_iter().map(|name| name.as_ref().to_owned());
+    RequestedNames::Any(names.collect())
 }
 
 /// Waits up to `timeout` for `condition` to hold, and returns whether it did. This has to poll,

@@ -3,7 +3,6 @@
 //! The model checker calls the functions that are public here, so it checks the code that runs in
 //! production.
 
-pub(crate) mod alternatives;
 pub(crate) mod fencing;
 pub(crate) mod handover;
 pub(crate) mod limits;

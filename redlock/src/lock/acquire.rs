@@ -1,21 +1,62 @@
-//! Acquires one resource: all of its names, or none.
+//! Runs a lock request from start to finish, and counts and logs its outcome even if its caller
+//! cancels it.
 
 use std::slice;
 use std::sync::Arc;
 
+use tracing::field::debug;
+use tracing::{Instrument as _, Span};
+
 use super::attempt::{Acquisition, AttemptPlan};
+use super::errors::outcome_label;
 use super::guard::Guard;
 use super::settings::{RequestSettings, RetryPolicy};
 use super::trying::{FailedChoice, retry_ties};
 use super::waiting::wait_for_any_choice;
+use super::{RequestedNames, any};
 use crate::clock::Moment;
 use crate::error::LockError;
+use crate::metrics;
 use crate::protocol::resource::Resource;
 use crate::shared::Shared;
 
-/// Acquires `resource` for a request that was made at `start`. Errors refer to the resource as
-/// `label`.
 pub(super) async fn acquire(
+    shared: Arc<Shared>,
+    wanted: RequestedNames,
+    settings: RequestSettings,
+) -> Result<Guard, LockError> {
+    let label = wanted.label();
+    let settings = settings.validated(&shared.nodes.limits);
+    let ttl = settings
+        .as_ref()
+        .ok()
+        .map(|settings| debug(settings.options.ttl));
+    let span = tracing::debug_span!("lock", resource = &*label, ttl);
+    let recorder = RequestRecorder::new(span.clone());
+    let start = shared.nodes.clock.now();
+    let acquiring = async {
+        let settings = settings.as_ref().map_err(LockError::clone)?;
+        match &wanted {
+            RequestedNames::All(resource) => {
+                acquire_all(&shared, resource, &label, settings, start).await
+            }
+            // Box this rare case, so that it does not enlarge the future of every request.
+            RequestedNames::Any(names) => {
+                Box::pin(any::acquire(&shared, names, &label, settings, start)).await
+            }
+        }
+    };
+    let result = acquiring.instrument(span).await;
+    recorder.finish(&result);
+    if result.is_ok() {
+        metrics::record_time_since("redlock_wait_seconds", shared.nodes.clock, start);
+    }
+    result
+}
+
+/// Acquires all names of `resource`, or none, for a request that was made at `start`. Errors refer
+/// to the resource as `label`.
+async fn acquire_all(
     shared: &Arc<Shared>,
     resource: &Resource,
     label: &str,
@@ -40,5 +81,30 @@ pub(super) async fn acquire(
         RetryPolicy::Wait(wait) => {
             wait_for_any_choice(slice::from_ref(&choice), label, start, wait).await
         }
+    }
+}
+
+/// Records a request's outcome when dropped. If `finish` was never called, the request counts as
+/// cancelled.
+struct RequestRecorder {
+    span: Span,
+    label: &'static str,
+}
+
+impl RequestRecorder {
+    fn new(span: Span) -> Self {
+        let label = "cancelled";
+        Self { span, label }
+    }
+
+    fn finish(mut self, result: &Result<Guard, LockError>) {
+        self.label = result.as_ref().map_or_else(outcome_label, |_| "acquired");
+    }
+}
+
+impl Drop for RequestRecorder {
+    fn drop(&mut self) {
+        metrics::increment_counter("redlock_requests_total", Some(("outcome", self.label)), 1);
+        tracing::debug!(parent: &self.span, outcome = self.label, "request ended");
     }
 }

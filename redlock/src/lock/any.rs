@@ -16,9 +16,13 @@ use super::trying::{FailedChoice, error_to_report, retry_ties};
 use super::waiting::wait_for_any_choice;
 use crate::clock::Moment;
 use crate::error::LockError;
-use crate::protocol::alternatives::validate_alternatives;
+use crate::protocol::resource::{InvalidName, Resource, shorten};
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
+
+/// The maximum number of names that [`lock_any`](crate::Redlock::lock_any) accepts. A waiting task
+/// joins the queue for every name, and its process asks the nodes for each of them.
+pub const MAX_ANY_NAMES: usize = 64;
 
 /// Acquires one of `names` for a request that was made at `start`. Errors refer to the whole list
 /// as `label`.
@@ -85,4 +89,35 @@ fn is_specific_to_name(error: &LockError, all: &Nodes) -> bool {
         }
         other => other.is_contended(),
     }
+}
+
+/// One of the names that a `lock_any` request can choose from.
+struct Alternative {
+    /// The name, shortened for errors.
+    label: String,
+    /// Its one lock key.
+    keys: Arc<[String]>,
+}
+
+/// Validates `names`, and returns them in the same order along with their keys.
+fn validate_alternatives(names: &[String], prefix: &str) -> Result<Vec<Alternative>, InvalidName> {
+    let count = names.len();
+    if !(1..=MAX_ANY_NAMES).contains(&count) {
+        return Err(InvalidName {
+            name: names.first().map(|name| shorten(name)).unwrap_or_default(),
+            reason: format!("{count} names to choose from, expected 1 to {MAX_ANY_NAMES}"),
+        });
+    }
+    let alternative = |(place, name): (usize, &String)| {
+        let keys = Resource::from(name).keys(prefix)?;
+        if names[..place].contains(name) {
+            return Err(InvalidName {
+                name: shorten(name),
+                reason: "it is given twice, but the names to choose from must differ".to_owned(),
+            });
+        }
+        let label = shorten(name);
+        Ok(Alternative { label, keys })
+    };
+    names.iter().enumerate().map(alternative).collect()
 }

@@ -6,8 +6,8 @@ mod readers;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::errors::outcome_label;
 use super::guard::Guard;
-use super::outcome::outcome_label;
 use super::settings::RequestSettings;
 use crate::clock::Moment;
 use crate::error::LockError;

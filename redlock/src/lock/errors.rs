@@ -1,4 +1,4 @@
-//! Derives a request's error from the errors of its attempts.
+//! Classifies the errors of attempts, and derives a request's error from them.
 
 use crate::clock::Moment;
 use crate::error::{Cause, LockError};
@@ -46,4 +46,14 @@ pub(super) fn most_relevant_error(errors: Vec<LockError>) -> LockError {
     };
     let first = errors.into_iter().min_by_key(rank);
     first.expect("a request has at least one name")
+}
+
+/// Returns the `outcome` label for a request or attempt that failed with `error`.
+pub(super) fn outcome_label(error: &LockError) -> &'static str {
+    match error {
+        LockError::TimedOut { last, .. } => outcome_label(last),
+        LockError::Contended { .. } => "contended",
+        LockError::Unavailable { .. } => "unavailable",
+        _ => "invalid",
+    }
 }

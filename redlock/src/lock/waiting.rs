@@ -9,14 +9,20 @@ use std::time::Duration;
 use super::attempt::{Acquisition, AttemptFailure, AttemptPlan};
 use super::errors::{most_relevant_error, timeout_error};
 use super::guard::Guard;
-use super::mark::WriterMark;
 use crate::clock::Moment;
 use crate::error::LockError;
+use crate::failpoint::planted;
 use crate::lease::Lease;
+use crate::node::Request;
 use crate::protocol::limits::Access;
-use crate::queue::{Tickets, Turn};
+use crate::protocol::resource::{Claim, marks};
+use crate::queue::{Keys, Tickets, Turn};
 use crate::round::tie::Tie;
 use crate::shared::Shared;
+
+/// How long a [`WriterMark`] lasts. A waiting writer retries about once a second, and refreshes its
+/// mark each time.
+const WRITER_MARK_TTL: Duration = Duration::from_secs(2);
 
 /// Acquires one of `choices` within the time limit `wait`, counted from `start`. There must be at
 /// least one choice, and all must have the same options. Errors refer to them as `label`.
@@ -169,6 +175,46 @@ impl Drop for WaitingTask<'_> {
             // guard does that.
             drop(Guard::new(self.shared, lease));
         }
+    }
+}
+
+/// The mark that a writer sets while it waits for the readers of a shared lock to finish. New
+/// readers have to wait while it is set on a quorum of nodes. The mark is removed when the writer
+/// gets the lock or gives up.
+struct WriterMark<'a> {
+    shared: &'a Arc<Shared>,
+    claim: Arc<Claim>,
+}
+
+impl<'a> WriterMark<'a> {
+    fn new(shared: &'a Arc<Shared>, keys: &Keys) -> Self {
+        Self {
+            shared,
+            claim: shared.new_claim(&marks(keys), Access::Exclusive, None),
+        }
+    }
+
+    /// Sets or refreshes the mark on every node, with its full ttl. If another writer has already
+    /// set a mark, that one is left in place, because it has the same effect.
+    fn set(&self) {
+        if planted("writers-leave-no-mark") {
+            return;
+        }
+        for request in Request::refresh_mark(&self.claim, WRITER_MARK_TTL) {
+            self.shared.nodes.start_round(|_| Some(request.clone()));
+        }
+    }
+}
+
+impl Drop for WriterMark<'_> {
+    fn drop(&mut self) {
+        let release = || Request::Release {
+            claim: Arc::clone(&self.claim),
+            notify: false,
+            keep: Duration::ZERO,
+            ttl: WRITER_MARK_TTL,
+        };
+        self.shared.nodes.start_round(|_| Some(release()));
     }
 }
 

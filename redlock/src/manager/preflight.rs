@@ -1,7 +1,6 @@
 //! Checks the state of every node before a lock needs it, and warns about problems.
 
 mod trial;
-mod twins;
 
 use std::fmt;
 use std::time::Duration;
@@ -233,6 +232,40 @@ impl Redlock {
             }
         }
         problems
+    }
+}
+
+// These methods exist for the `redlock` command, which has no log in which the holder of a lock
+// would see such warnings. They are hidden, and may change.
+#[doc(hidden)]
+impl Redlock {
+    /// Returns the warnings about conditions that could let another client get the same lock. Does
+    /// not send a request.
+    pub fn exclusion_warnings(&self) -> Vec<String> {
+        let nodes = &self.shared.nodes;
+        let mut found = Vec::new();
+        for (node, status) in nodes.names().zip(nodes.statuses()) {
+            let warnings = status.warnings().iter();
+            let urgent = warnings.filter(|warning| warning.concerns_exclusion());
+            found.extend(urgent.map(|warning| format!("{node}: {}", warning.text)));
+        }
+        found
+    }
+
+    /// Returns a warning for each node whose memory policy evicts keys. Nodes that do not respond
+    /// within `limit` are skipped.
+    pub async fn eviction_warnings(&self, limit: Duration) -> Vec<String> {
+        let nodes = &self.shared.nodes;
+        let max_ttl = Some(nodes.limits.max_ttl);
+        let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
+        let snapshot = nodes
+            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
+            .await;
+        let warning = |(node, reply)| match reply {
+            Ok(Reply::Info(Some(info))) => Some(format!("{node}: {}", info.eviction_problem()?)),
+            _ => None,
+        };
+        snapshot.replies(nodes).filter_map(warning).collect()
     }
 }
 

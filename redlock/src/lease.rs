@@ -4,8 +4,6 @@ mod expiring;
 mod extend;
 mod grant;
 mod missing_nodes;
-mod moves;
-mod open_rounds;
 mod readers;
 pub(crate) mod renewals;
 mod spread;

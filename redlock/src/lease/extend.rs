@@ -10,7 +10,7 @@ use crate::clock::Moment;
 use crate::error::{Cause, ExtendError, LossReason};
 use crate::failpoint::planted;
 use crate::metrics;
-use crate::node::{Reply, Request};
+use crate::node::{CONFIRMATION, Reply, Request};
 use crate::protocol::quorum::{Outcome, quorum};
 use crate::protocol::renewal::retry_pause;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
@@ -77,6 +77,31 @@ impl Lease {
         }
     }
 
+    /// Rechecks the lease after a node has switched to a new primary, which may not have its keys.
+    ///
+    /// Ends the lease if a quorum no longer holds it. Otherwise schedules a renewal for as soon as
+    /// the new primary will accept one, because the key on that server may have missed the latest
+    /// renewals.
+    pub(super) async fn check_after_primary_change(self) {
+        let check = Request::check(self.claim(), self.inner.grant.range.top);
+        let Some(round) = self.send_unless_over(&check) else {
+            return;
+        };
+        let nodes = &self.inner.nodes;
+        self.renew_no_later_than(nodes.clock.now().after(CONFIRMATION));
+        let snapshot = nodes
+            .wait(
+                &round,
+                WaitUntil::DecidedWithCause,
+                CONFIRMATION,
+                Duration::ZERO,
+            )
+            .await;
+        if snapshot.tally.too_many_rejected() {
+            self.lose_claim();
+        }
+    }
+
     /// Starts the round of an extension, unless the lease is over.
     fn send_extension(&self, ttl: Duration) -> Result<Arc<Round>, ExtendError> {
         let grant = &self.inner.grant;
@@ -95,7 +120,7 @@ impl Lease {
     }
 
     /// Sends `request` to all nodes, unless the lease is over.
-    pub(super) fn send_unless_over(&self, request: &Request) -> Option<Arc<Round>> {
+    fn send_unless_over(&self, request: &Request) -> Option<Arc<Round>> {
         // Check the validity and send under the `sending` lock, so that no extension follows a
         // release. With `hold_at_least` the keys outlive the release, and a late extension
         // would prolong them.
@@ -116,7 +141,7 @@ impl Lease {
 
     /// Ends every lease under this claim, because a quorum no longer holds it. Returns the reason
     /// why this lease ended.
-    pub(super) fn lose_claim(&self) -> LossReason {
+    fn lose_claim(&self) -> LossReason {
         for other in self.other_readers() {
             other.end(other.inner.state.lock(), LossReason::Quorum);
         }

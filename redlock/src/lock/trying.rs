@@ -10,11 +10,10 @@ use super::errors::most_relevant_error;
 use super::guard::Guard;
 use crate::error::LockError;
 use crate::failpoint::planted;
+use crate::round::tie::MAX_TIE_RETRIES;
 
-/// How many times one request may retry after ties.
-const MAX_TIE_RETRIES: u32 = 4;
-/// The time limit for all of these retries together. The first attempts do not count towards it,
-/// because a node that is slow to connect could use it all up.
+/// The time limit for all retries of a request together. The first attempts do not count towards
+/// it, because a node that is slow to connect could use it all up.
 const TIE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A resource that the request has tried, and why its last attempt failed.

@@ -9,6 +9,8 @@ use crate::protocol::quorum::{Outcome, value_on_quorum};
 use crate::protocol::resource::{Claim, SHARED, holder_id};
 use crate::rng::Rng;
 
+/// How many times a request that does not wait retries after a tie.
+pub(crate) const MAX_TIE_RETRIES: u32 = 4;
 /// The shortest pause. Timers count in milliseconds, so shorter pauses would all end together.
 const MIN_PAUSE: Duration = Duration::from_millis(2);
 const MAX_PAUSE: Duration = Duration::from_secs(1);

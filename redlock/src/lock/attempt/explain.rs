@@ -6,11 +6,7 @@ use crate::node::{Reply, Response};
 use crate::protocol::quorum::{Outcome, value_on_quorum};
 use crate::protocol::resource::{FULL, SHARED, owner_of};
 use crate::round::RoundSnapshot;
-use crate::round::tie::{NewRivals, Tie};
-
-/// The error for a tie suggests a `retry_after` as long as the pause that would follow this many
-/// earlier ties.
-const TIES_BEFORE_ERROR: u32 = 4;
+use crate::round::tie::{MAX_TIE_RETRIES, NewRivals, Tie};
 
 impl Acquisition<'_> {
     /// If `failure` is a tie, compares it with the `earlier` one to find out whether the request is
@@ -32,7 +28,8 @@ impl Acquisition<'_> {
             NewRivals::All => {
                 failure.error = LockError::Contended {
                     resource: self.name.to_owned(),
-                    retry_after: tie.pause(TIES_BEFORE_ERROR, &self.shared.nodes.rng),
+                    // Suggest the pause that would come next if the retries went on.
+                    retry_after: tie.pause(MAX_TIE_RETRIES, &self.shared.nodes.rng),
                     holder: None,
                     has_several_names: self.keys.len() > 1,
                     is_shared: false,

@@ -102,7 +102,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.request(RequestedNames::All(resource.into()), RetryPolicy::TiesOnly)
+        self.request(RequestedNames::All(resource.into()), RetryPolicy::TRY_LOCK)
     }
 
     /// Requests a shared lock, which many readers can hold at once. A writer calls
@@ -188,7 +188,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        self.request(any_of_names(names), RetryPolicy::TiesOnly)
+        self.request(any_of_names(names), RetryPolicy::TRY_LOCK)
     }
 
     /// Acquires a lock like [`lock`](Self::lock), but in synchronous code. It blocks the thread for

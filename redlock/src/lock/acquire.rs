@@ -66,18 +66,15 @@ async fn acquire_all(
     let keys = resource.keys(&shared.prefix)?;
     let choice = Acquisition::new(shared, label, &keys, settings);
     match settings.retry_policy {
-        RetryPolicy::Never => choice
-            .attempt_without_queueing(AttemptPlan::WITHOUT_WAITING)
-            .await
-            .map_err(|failure| failure.error),
-        RetryPolicy::TiesOnly => match choice
-            .attempt_without_queueing(AttemptPlan::WITHOUT_WAITING)
-            .await
-        {
-            Ok(guard) => Ok(guard),
+        RetryPolicy::TiesOnly { max_retries } => {
+            let plan = AttemptPlan::WITHOUT_WAITING;
+            let tried = match choice.attempt_without_queueing(plan).await {
+                Ok(guard) => return Ok(guard),
+                Err(failure) => vec![FailedChoice { choice, failure }],
+            };
             // Box the retries, so that they do not enlarge the future of every request.
-            Err(failure) => Box::pin(retry_ties(vec![FailedChoice { choice, failure }])).await,
-        },
+            Box::pin(retry_ties(tried, max_retries)).await
+        }
         RetryPolicy::Wait(wait) => {
             wait_for_any_choice(slice::from_ref(&choice), label, start, wait).await
         }

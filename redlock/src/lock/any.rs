@@ -45,10 +45,9 @@ pub(super) async fn acquire(
         .map(|name| Acquisition::new(shared, &name.label, &name.keys, settings))
         .collect();
     match settings.retry_policy {
-        RetryPolicy::Never => try_each_name(&choices).await.map_err(error_to_report),
-        RetryPolicy::TiesOnly => match try_each_name(&choices).await {
+        RetryPolicy::TiesOnly { max_retries } => match try_each_name(&choices).await {
             Ok(guard) => Ok(guard),
-            Err(tried) => retry_ties(tried).await,
+            Err(tried) => retry_ties(tried, max_retries).await,
         },
         RetryPolicy::Wait(Some(wait)) if wait.is_zero() => {
             let tried = try_each_name(&choices).await;

@@ -6,6 +6,7 @@ use crate::error::LockError;
 use crate::protocol::fencing::MAX_FENCE_FLOOR;
 use crate::protocol::limits::{Access, Limits, LockOptions, TtlProblem};
 use crate::protocol::resource::format_owner_if_invalid;
+use crate::round::tie::MAX_TIE_RETRIES;
 
 /// The settings of one lock request.
 #[derive(Clone)]
@@ -19,12 +20,19 @@ pub(super) struct RequestSettings {
 /// Whether a request retries after a failed attempt, and for how long.
 #[derive(Clone, Copy)]
 pub(crate) enum RetryPolicy {
-    /// Make exactly one attempt.
-    Never,
-    /// Make one attempt, and retry a few times only if it ends in a tie.
-    TiesOnly,
+    /// Make one attempt, and retry only after a tie, at most `max_retries` times.
+    TiesOnly { max_retries: u32 },
     /// Keep retrying for this long, or forever if `None`.
     Wait(Option<Duration>),
+}
+
+impl RetryPolicy {
+    /// Makes exactly one attempt.
+    pub(crate) const NEVER: Self = Self::TiesOnly { max_retries: 0 };
+    /// The policy of `try_lock` and its variants.
+    pub(crate) const TRY_LOCK: Self = Self::TiesOnly {
+        max_retries: MAX_TIE_RETRIES,
+    };
 }
 
 impl RequestSettings {

@@ -10,7 +10,6 @@ use super::errors::most_relevant_error;
 use super::guard::Guard;
 use crate::error::LockError;
 use crate::failpoint::planted;
-use crate::round::tie::MAX_TIE_RETRIES;
 
 /// The time limit for all retries of a request together. The first attempts do not count towards
 /// it, because a node that is slow to connect could use it all up.
@@ -23,17 +22,21 @@ pub(super) struct FailedChoice<'a> {
 }
 
 /// Retries the choices that ended in a tie, one after another. `tried` must not be empty.
-pub(super) async fn retry_ties(mut tried: Vec<FailedChoice<'_>>) -> Result<Guard, LockError> {
+pub(super) async fn retry_ties(
+    mut tried: Vec<FailedChoice<'_>>,
+    max_retries: u32,
+) -> Result<Guard, LockError> {
     if !planted("ties-not-retried")
-        && let Ok(Some(guard)) = timeout(TIE_RETRY_TIMEOUT, run_tie_retries(&mut tried)).await
+        && let Ok(Some(guard)) =
+            timeout(TIE_RETRY_TIMEOUT, run_tie_retries(&mut tried, max_retries)).await
     {
         return Ok(guard);
     }
     Err(error_to_report(tried))
 }
 
-async fn run_tie_retries(tried: &mut [FailedChoice<'_>]) -> Option<Guard> {
-    for earlier_ties in 0..MAX_TIE_RETRIES {
+async fn run_tie_retries(tried: &mut [FailedChoice<'_>], max_retries: u32) -> Option<Guard> {
+    for earlier_ties in 0..max_retries {
         let (tie, FailedChoice { choice, failure }) = tried
             .iter_mut()
             .find_map(|failed| Some((failed.failure.retry_hints.tie.take()?, failed)))?;

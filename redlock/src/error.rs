@@ -26,7 +26,12 @@ pub enum LockError {
         if *is_tie {
             tie_message(*retry_after)
         } else {
-            held_message(&describe_holder(holder.as_deref(), *is_shared, *is_own), *retry_after, *never_expires, *too_many_readers)
+            held_message(
+                &describe_holder(holder.as_deref(), *is_shared, *is_own),
+                *retry_after,
+                *never_expires,
+                *too_many_readers,
+            )
         }
     )]
     #[non_exhaustive]

@@ -185,7 +185,8 @@ async fn run_renewal_task(renewals: Arc<Renewals>) {
             Some(()) = checks.next() => {}
             () = renewals.moves.notified() => {
                 let leases = stream::iter(renewals.valid_leases(usize::MAX));
-                checks.push(leases.for_each_concurrent(MAX_CONCURRENT_RENEWALS, Lease::check_after_primary_change));
+                let check = Lease::check_after_primary_change;
+                checks.push(leases.for_each_concurrent(MAX_CONCURRENT_RENEWALS, check));
             }
             () = renewals.changed.notified() => {}
             () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}

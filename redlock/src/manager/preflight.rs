@@ -17,8 +17,9 @@ use crate::node::{
 use crate::round::WaitUntil;
 use crate::round::nodes::CONNECT_GRACE_PERIOD;
 
-const NO_RELEASE_NOTICES_WARNING: &str = "the node sends no notices when a lock is released, so waiting clients \
-    have to poll; notices need RESP3 and the permissions &redlock:released:* +publish +subscribe";
+const NO_RELEASE_NOTICES_WARNING: &str = "the node sends no notices when a lock is released, so \
+    waiting clients have to poll; notices need RESP3 and the permissions \
+    &redlock:released:* +publish +subscribe";
 
 /// The state of every node, with warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]

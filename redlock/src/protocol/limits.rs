@@ -292,7 +292,9 @@ mod tests {
     proptest! {
         #[test]
         fn validity_is_below_the_ttl_and_never_underflows(
-            ttl in 0..=DEFAULT_REMEMBER_TOKENS.as_nanos(), elapsed in 0..=u128::from(u64::MAX), factor in 0.0..0.5
+            ttl in 0..=DEFAULT_REMEMBER_TOKENS.as_nanos(),
+            elapsed in 0..=u128::from(u64::MAX),
+            factor in 0.0..0.5
         ) {
             let nanos = |n: u128| Duration::from_nanos(u64::try_from(n).unwrap());
             if let Some(left) = limits(factor).validity(nanos(ttl), nanos(elapsed)) {

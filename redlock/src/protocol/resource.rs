@@ -26,8 +26,9 @@ pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 const RESERVED_KEY_PREFIXES: [&str; 2] = [COUNTERS, "redlock:wanted:"];
 /// The start of a shared lock's value, which is followed by the list of readers.
 pub(crate) const SHARED: &str = "redlock:shared";
-/// The maximum number of reader claims on one lock key. NOTE: `lock.lua` also defines this constant
-/// and the next one.
+/// The maximum number of reader claims on one lock key.
+///
+/// NOTE: `lock.lua` has its own copy of this value and of the next one.
 pub(crate) const MOST_READERS: usize = 256;
 /// The holder that a node reports when it rejects a reader because the key already lists
 /// [`MOST_READERS`] readers.

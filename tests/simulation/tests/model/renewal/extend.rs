@@ -1,7 +1,7 @@
 //! How a client renews its lease and heals nodes. This follows `lease/extend.rs`.
 //!
 //! A renewal may begin at any moment of the lease, so the model needs no schedule. This includes
-//! retries, and the early renewals of `lease/gaps.rs`.
+//! retries, and the early renewals of `lease/missing_nodes.rs`.
 
 use redlock::protocol::{Outcome, Tally, quorum};
 

@@ -300,7 +300,7 @@ impl State {
         problems.retain(|problem| known.problems.insert(problem.clone()));
         drop(known);
         if votes_again {
-            self.log(|node| tracing::info!(%node, "the node is connected again and votes"));
+            self.log(|node| tracing::info!(%node, "the node has reconnected and is voting again"));
         }
         for problem in problems {
             self.log(move |node| tracing::warn!(%node, "{problem}"));

@@ -237,7 +237,7 @@ impl Eligibility {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
             Request::Acquire { .. } => self.ineligible(name),
             Request::Extend { ttl, .. } if !ttl.is_zero() && self.old_primary_may_grant() => {
-                let detail = format!("{TOOK_OVER}, and renews no lease yet");
+                let detail = format!("{TOOK_OVER}, and cannot renew leases yet");
                 Some(NodeError::unsent(Cause::NotReady, detail))
             }
             _ => self.unusable(
@@ -281,7 +281,7 @@ impl Eligibility {
             .is_after_promotion()
             .then(|| match &self.following {
                 Some(following) if !following.has_moved => {
-                    format!("{TOOK_OVER}; a start or reset of most Sentinels looks the same")
+                    format!("{TOOK_OVER}; starting or resetting most Sentinels has the same effect")
                 }
                 _ => TOOK_OVER.to_owned(),
             });

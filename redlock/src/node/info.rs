@@ -10,12 +10,12 @@ const CLOCK_DIFFERENCE_MS: u64 = 1_000;
 const FULL: u64 = 80;
 
 /// The problem of a node whose URL ends in `#insecure`.
-pub(crate) const UNVERIFIED: &str =
-    "its certificate is not checked (#insecure): any server on the way can pose as this node";
+pub(crate) const UNVERIFIED: &str = "the node's certificate is not checked (#insecure), so any server on the network path can \
+     impersonate the node";
 
 /// The problem of a node that is a whole cluster.
-pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO: restarts \
-    cannot be recognised, and you must check yourself that maxmemory-policy is noeviction";
+pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO, so \
+    restarts cannot be detected; make sure that maxmemory-policy is noeviction on every shard";
 
 /// What a server reports about itself. A field is `None` if the server does not report it, which
 /// happens with some Redis-compatible services.
@@ -80,13 +80,13 @@ impl NodeInfo {
     pub(crate) fn problems(info: Option<&Self>, max_ttl: Duration) -> Vec<String> {
         let Some(info) = info else {
             return vec![
-                "INFO is not permitted: restarts of the node cannot be recognised".to_owned(),
+                "INFO is not permitted, so restarts of the node cannot be detected".to_owned(),
             ];
         };
         let mut problems = Vec::new();
         if info.uptime_seconds.is_none() {
             problems
-                .push("INFO has no uptime: restarts of the node cannot be recognised".to_owned());
+                .push("INFO has no uptime, so restarts of the node cannot be detected".to_owned());
         }
         problems.extend(info.eviction_problem());
         problems.extend(info.memory_problem());
@@ -96,7 +96,8 @@ impl NodeInfo {
         {
             let seconds = ahead / 1_000;
             problems.push(format!(
-                "its clock differs from ours by {seconds:+} s; after a restart it votes later"
+                "the node's clock differs from this client's by {seconds:+} s, so the node waits \
+                 longer to vote after a restart"
             ));
         }
         match info.max_ttl {
@@ -104,10 +105,13 @@ impl NodeInfo {
             // `redlock:max_ttl`.
             None if info.cluster => {}
             None => problems.push(
-                "the key redlock:max_ttl is not permitted: longer leases of other clients stay unknown".to_owned(),
+                "the key redlock:max_ttl is not permitted, so this client cannot learn whether \
+                 other clients use longer leases"
+                    .to_owned(),
             ),
             Some(other) if !other.is_zero() && other != max_ttl => problems.push(format!(
-                "another client has a max_ttl of {other:?}, this one of {max_ttl:?}: use the same in all clients"
+                "another client has a max_ttl of {other:?}, but this client has {max_ttl:?}; use \
+                 the same value in every client"
             )),
             Some(_) => {}
         }
@@ -127,8 +131,9 @@ impl NodeInfo {
         let percent = self.used_memory?.saturating_mul(100).checked_div(limit)?;
         (percent >= FULL).then(|| {
             format!(
-                "it uses {} % or more of its maxmemory of {limit} bytes, and grants no locks when \
-                 it is full; raise maxmemory, or set a short remember_tokens if it keeps long counters",
+                "the node uses {} % or more of its maxmemory of {limit} bytes, and cannot grant \
+                 locks once it is full; raise maxmemory, or set a short remember_tokens if the \
+                 node keeps long counters",
                 percent.min(100) / 10 * 10
             )
         })

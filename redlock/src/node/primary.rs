@@ -110,8 +110,8 @@ impl Primary {
             Ok(Standing {
                 successor: Some(successor),
                 ..
-            }) => format!("the Sentinels name {successor} now"),
-            Err(_) => "the Sentinels are no longer asked".to_owned(),
+            }) => format!("the Sentinels now name {successor} as the primary"),
+            Err(_) => "the client has stopped polling the Sentinels".to_owned(),
         };
         // With this cause the worker sends the open requests again, over its next connection.
         Err(NodeError::new(Cause::Refused, detail))

@@ -139,7 +139,7 @@ impl RedisNode {
         if !has_tls(url) {
             return Err(ConfigError::InvalidUrl {
                 url: name,
-                reason: "certificates need a URL that begins with rediss://, rediss+cluster:// or \
+                reason: "certificates need a URL that starts with rediss://, rediss+cluster:// or \
                     rediss+sentinel://"
                     .to_owned(),
             });

@@ -74,7 +74,12 @@ pub fn ask<N: Node + ?Sized>(
         Responder::new(move |response| drop(sender.send(response))),
     );
     async move {
-        let forgotten = || Err(NodeError::new(Cause::Refused, "the node forgot to respond"));
+        let forgotten = || {
+            Err(NodeError::new(
+                Cause::Refused,
+                "the node dropped the request without responding",
+            ))
+        };
         receiver.await.unwrap_or_else(|_| forgotten())
     }
 }
@@ -265,7 +270,8 @@ impl Bench {
             "a free key is not extended",
         )
         .await;
-        self.granted(&holder, TTL, "nor made by an extend").await;
+        self.granted(&holder, TTL, "an extend does not create a missing key")
+            .await;
         self.expect(
             extend(&other, TTL),
             Reply::NotHeld,
@@ -325,15 +331,24 @@ impl Bench {
             "another's key is not released",
         )
         .await;
-        self.expect(extend(&holder, TTL), Reply::Done, "and stays held")
-            .await;
+        self.expect(
+            extend(&holder, TTL),
+            Reply::Done,
+            "a key stays held after another client's release",
+        )
+        .await;
         self.expect(
             release(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
-        self.expect(release(&holder), Reply::NotHeld, "once").await;
+        self.expect(
+            release(&holder),
+            Reply::NotHeld,
+            "a key is released only once",
+        )
+        .await;
     }
 
     async fn keeps_released_keys_for_a_time(&self) {
@@ -362,7 +377,7 @@ impl Bench {
             let left = self.remaining(&keys).await;
             assert!(
                 left.is_some_and(|left| left <= TTL / 3),
-                "it expires after the shortest time: {left:?}"
+                "a kept key expires after the shortest requested time: {left:?}"
             );
         }
         assert_held(
@@ -399,9 +414,12 @@ impl Bench {
                     assert_eq!(
                         value,
                         holder.value().as_bytes(),
-                        "the holder's value is told"
+                        "inspect reports the holder's value"
                     );
-                    assert!(*left <= TTL && *left > TTL / 2, "and its time: {left:?}");
+                    assert!(
+                        *left <= TTL && *left > TTL / 2,
+                        "inspect reports the key's remaining time: {left:?}"
+                    );
                 }
                 other => panic!("a held key is held: {other:?}"),
             },
@@ -493,7 +511,7 @@ impl Bench {
         self.expect(
             raise(&holder, token),
             Reply::Done,
-            "a smaller one changes nothing",
+            "recording a smaller token changes nothing",
         )
         .await;
         self.expect(
@@ -505,7 +523,7 @@ impl Bench {
         self.expect(
             raise(&holder, higher),
             Reply::NotHeld,
-            "and then records nothing",
+            "a former holder records nothing",
         )
         .await;
         let next = self.granted(&other, TTL, "a free key is granted").await;
@@ -539,19 +557,23 @@ impl Bench {
             "a key in the way stops a heal",
         )
         .await;
-        self.expect(extend(&healed, TTL), Reply::NotHeld, "of every key")
-            .await;
+        self.expect(
+            extend(&healed, TTL),
+            Reply::NotHeld,
+            "a stopped heal sets none of its keys",
+        )
+        .await;
         self.expect(
             release(&other),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
-        self.expect(heal.clone(), Reply::Done, "free keys are given back")
+        self.expect(heal.clone(), Reply::Done, "a heal restores free keys")
             .await;
-        self.expect(heal, Reply::Done, "twice changes nothing")
+        self.expect(heal, Reply::Done, "a second heal changes nothing")
             .await;
-        self.expect(extend(&healed, TTL), Reply::Done, "and are held")
+        self.expect(extend(&healed, TTL), Reply::Done, "healed keys are held")
             .await;
         self.expect(
             release(&healed),
@@ -645,13 +667,13 @@ impl Bench {
         self.expect(
             release(&first),
             Reply::NotHeld,
-            "its old holder cannot release it",
+            "the old holder of an expired key cannot release it",
         )
         .await;
         self.expect(
             release(&second),
             Reply::Released { listeners: 0 },
-            "its new holder can",
+            "the new holder of an expired key can release it",
         )
         .await;
     }

@@ -41,7 +41,7 @@ fn an_invalid_cluster_or_sentinel_url_is_rejected_with_the_expected_format() {
         ("cluster://a,b:65536", "host number 2"),
         ("cluster://a;b", "host number 1"),
         ("cluster://::1", "host number 1"),
-        ("cluster://a/3", "only the database 0"),
+        ("cluster://a/3", "only database 0"),
         ("cluster://a?timeout=1", "a cluster takes none"),
         ("cluster://:pw@a,:pw@b", "before the first host"),
         ("cluster://:p/w@a", "`/` as %2F"),

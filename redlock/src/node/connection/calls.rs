@@ -112,7 +112,7 @@ impl<A: Send + 'static> Calls<A> {
 
     /// Takes the call that was [put back](Self::put_back), on a server that responds in order.
     pub(super) fn take_back(&mut self) -> Result<OpenCall, NodeError> {
-        let lost = || NodeError::new(Cause::Protocol, "an open call is lost");
+        let lost = || NodeError::new(Cause::Protocol, "the client lost track of a call in flight");
         self.take_oldest().ok_or_else(lost)
     }
 

@@ -328,7 +328,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 
     /// Repeats the first commands of a connection. No other request is sent meanwhile.
     async fn introduce(&mut self) -> Result<(), NodeError> {
-        let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
+        let silent = |_| NodeError::new(Cause::Timeout, "timed out while loading the lock script");
         let limit = self.state.at_least_node_timeout(CONNECT);
         self.expect_response(Instant::now());
         timeout(limit, self.state.introduce(&mut self.session))

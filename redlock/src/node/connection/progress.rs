@@ -92,8 +92,8 @@ impl fmt::Display for Step {
         f.write_str(match self {
             Self::Factory => "the function that finds the server is slow",
             #[cfg(any(feature = "cluster", feature = "sentinel"))]
-            Self::Discovery => "the hosts of the URL are slow",
-            Self::Lookup => "the look-up of the host name is slow",
+            Self::Discovery => "the hosts in the URL are slow to respond",
+            Self::Lookup => "the host name lookup is slow",
             Self::Socket => "the host does not accept the connection",
             #[cfg(feature = "tls-no-provider")]
             Self::Handshake => "the TLS handshake is slow; if the port has no TLS, write redis://",

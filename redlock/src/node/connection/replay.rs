@@ -47,7 +47,7 @@ impl Replay {
     pub(super) fn count_reload(&mut self) -> Result<(), NodeError> {
         self.reloads += 1;
         if self.reloads > RELOADS {
-            let detail = "the server forgets the lock script again and again";
+            let detail = "the server keeps losing the lock script";
             return Err(NodeError::new(Cause::Protocol, detail));
         }
         Ok(())

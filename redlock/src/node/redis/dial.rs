@@ -116,7 +116,12 @@ impl Dialer {
                         Err(reason)
                     }
                     Err(_) => Err(error),
-                    Ok(()) => Err((ErrorKind::Io, "the server rejected the login at first").into()),
+                    Ok(()) => Err((
+                        ErrorKind::Io,
+                        "the server rejected the login, but accepted \
+                        it on a second try",
+                    )
+                        .into()),
                 }
             }
             connected => connected,

@@ -46,7 +46,7 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool)
         _ if is_cross_slot(error) => {
             Some("on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`")
         }
-        Some("MOVED") if !routes => Some("the server has only a part of a cluster"),
+        Some("MOVED") if !routes => Some("the server is only one part of a cluster"),
         _ => None,
     };
     let mut failure = with_words(cause(error), text);
@@ -178,13 +178,13 @@ fn with_words(cause: Cause, text: String) -> NodeError {
     NodeError::new(cause, text).with_kind(kind)
 }
 
-const MAKE_CERTIFICATE: &str = "a server needs a certificate with its name that is no authority: \
-    `openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=HOST \
-    -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST` (or IP:ADDRESS); \
-    `#insecure` at the end of the URL skips the check";
-const TRUST: &str = "give the certificate of its authority in SSL_CERT_FILE, or with --cacert \
+const MAKE_CERTIFICATE: &str = "the server needs a certificate that carries its name and is not \
+    a CA certificate: `openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
+    -subj /CN=HOST -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST` (or \
+    IP:ADDRESS); `#insecure` at the end of the URL skips the check";
+const TRUST: &str = "pass the server's CA certificate in SSL_CERT_FILE, or with --cacert \
     (`RedisNode::open_with_tls`); `#insecure` at the end of the URL skips the check";
-const IDENTIFY: &str = "the server wants a client certificate that it trusts: give --cert and \
+const IDENTIFY: &str = "the server requires a client certificate that it trusts; pass --cert and \
     --key (`RedisNode::open_with_tls`)";
 const WITHOUT_TLS: &str = "if the port has no TLS, write redis://";
 const WITH_TLS: &str = "if the port expects TLS, write rediss://";
@@ -241,7 +241,7 @@ pub(super) fn explain_connecting(
         #[cfg(feature = "tls-no-provider")]
         (_, Step::Handshake) if was_cut => failure.with_advice(WITHOUT_TLS),
         (ConnectionAddr::TcpTls { .. }, Step::Login) if error.is_io_error() => {
-            failure.with_advice("the server may want a client certificate")
+            failure.with_advice("the server may require a client certificate")
         }
         _ => failure,
     }
@@ -252,8 +252,8 @@ pub(super) fn explain_connecting(
 const NO_CLUSTER: [&str; 2] = ["cluster support disabled", "unknown command"];
 
 #[cfg(feature = "cluster")]
-const ANNOUNCE_NAMES: &str = "if the certificates have host names, write such names in the URL, and \
-    let each server announce its own: set cluster-announce-hostname, and \
+const ANNOUNCE_NAMES: &str = "if the certificates have host names, use those names in the URL, \
+    and make each server announce its name: set cluster-announce-hostname, and \
     cluster-preferred-endpoint-type hostname";
 
 #[cfg(feature = "cluster")]
@@ -271,7 +271,7 @@ pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::Connection
     }
     let failure = node_error(error, host.redis_settings().password(), true).into_unsent();
     if says(error, &NO_CLUSTER) {
-        let advice = "the server is no part of a cluster; for a plain server write redis://";
+        let advice = "the server is not part of a cluster; for a plain server write redis://";
         return failure.with_advice(advice).into_lasting();
     }
     // Search the text of `error`, not of `failure`, in which the password is masked. A short

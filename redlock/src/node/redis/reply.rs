@@ -126,7 +126,7 @@ fn unexpected(value: &Value) -> NodeError {
     let shown: String = format!("{value:?}").chars().take(100).collect();
     NodeError::new(
         Cause::Protocol,
-        format!("not a response of a lock node: {shown}"),
+        format!("the response does not look like a lock node's: {shown}"),
     )
 }
 

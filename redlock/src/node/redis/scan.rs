@@ -31,7 +31,7 @@ pub(super) async fn held_keys(
             () = sender.closed() => {}
         }
     });
-    let no_thread = |_| NodeError::unsent(Cause::Refused, "the system cannot start a thread");
+    let no_thread = |_| NodeError::unsent(Cause::Refused, "failed to start a thread for the scan");
     receiver.await.map_err(no_thread)?
 }
 

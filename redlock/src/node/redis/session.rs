@@ -173,7 +173,11 @@ impl RedisSession {
         command: Cmd,
     ) -> impl Future<Output = Result<Value, NodeError>> + Send + use<> {
         (self.send)(command).map_err(|error| match error {
-            CallError::UnknownScript => NodeError::new(Cause::Protocol, "the script is unknown"),
+            CallError::UnknownScript => NodeError::new(
+                Cause::Protocol,
+                "the server has not \
+                loaded the script",
+            ),
             CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => {
                 error
             }
@@ -249,7 +253,7 @@ impl Session for RedisSession {
         };
         let failed = |error| match error {
             CallError::UnknownScript => {
-                NodeError::new(Cause::Protocol, "the lock script is rejected")
+                NodeError::new(Cause::Protocol, "the server rejected the lock script")
             }
             CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => {
                 error

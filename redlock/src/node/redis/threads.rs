@@ -41,7 +41,7 @@ impl Threads {
                 }
             });
         });
-        let panicked = |_| io::Error::other("the function that connects has panicked");
+        let panicked = |_| io::Error::other("the connect function panicked");
         output.await.map_err(panicked)
     }
 }

@@ -168,7 +168,7 @@ fn identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError> {
     let provider = provider::get().map_err(|_| invalid(Part::Key, provider::NO_PROVIDER))?;
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => {
-            invalid(Part::Key, "it does not belong to the client certificate")
+            invalid(Part::Key, "the key does not match the client certificate")
         }
         rustls::Error::InvalidCertificate(_) => invalid(
             Part::Certificate,

@@ -21,10 +21,10 @@ const EXPECTED: &str = "expected redis://[user:password@]host[:port][/db]";
 const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
 const SENTINEL_FORM: &str =
     "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
-const ENCODING: &str =
-    "in user and password write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` as %25";
+const ENCODING: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` \
+     as %25";
 const ONLY_INSECURE: &str = "only `#insecure` may follow the address";
-const SEVERAL_HOSTS: &str = "each URL of a list begins with redis:// or rediss://; only \
+const SEVERAL_HOSTS: &str = "each URL in a list must start with redis:// or rediss://; only \
     redis+cluster:// and redis+sentinel:// take several hosts";
 
 /// What a URL leads to.
@@ -78,7 +78,7 @@ fn in_our_form(url: &str) -> Option<String> {
             "for a cluster, write {CLUSTER_FORM}, or rediss+cluster:// for TLS"
         ))
     } else if rests.any(|rest| text::scheme(rest.trim_start()).is_some()) {
-        Some("a list of independent nodes has commas, as in redis://a,redis://b".to_owned())
+        Some("separate independent nodes with commas, as in redis://a,redis://b".to_owned())
     } else {
         None
     }
@@ -87,7 +87,7 @@ fn in_our_form(url: &str) -> Option<String> {
 /// Returns the error for a `url` that needs `feature`.
 #[cfg(not(all(feature = "cluster", feature = "sentinel")))]
 pub(super) fn without_feature(url: &str, feature: &str) -> ConfigError {
-    let reason = format!("its scheme needs the feature `{feature}` of the crate `redlock`");
+    let reason = format!("the URL's scheme needs the feature `{feature}` of the crate `redlock`");
     invalid(url, reason)
 }
 
@@ -107,7 +107,7 @@ fn read(url: &str) -> Result<ConnectionInfo, String> {
 /// Finds mistakes that the client library does not explain, or takes for a host name.
 fn check(url: &str, has_tls: bool) -> Result<(), String> {
     if url.is_empty() {
-        return Err(format!("it is empty; {EXPECTED}"));
+        return Err(format!("the URL is empty; {EXPECTED}"));
     }
     check_bare_hosts(url)?;
     let encoding = if url.contains('@') {
@@ -134,7 +134,7 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
     }
     if parsed[Position::AfterPort..].contains('@') {
         return Err(format!(
-            "user or password has an unencoded character{encoding}"
+            "the user name or password has an unencoded character{encoding}"
         ));
     }
     if parsed.scheme().ends_with("ss") && parsed.fragment().is_some_and(|it| it != "insecure") {
@@ -151,7 +151,7 @@ fn check_bare_hosts(url: &str) -> Result<(), String> {
     if are_addresses(url) {
         let urls = url.split(',').map(|it| format!("redis://{}", it.trim()));
         let urls = urls.collect::<Vec<_>>().join(",");
-        return Err(format!("it has no scheme; expected {urls}"));
+        return Err(format!("the URL has no scheme; expected {urls}"));
     }
     if let Some(("redis" | "rediss" | "valkey" | "valkeys", rest)) = url.split_once("://") {
         let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);
@@ -316,10 +316,10 @@ mod tests {
             ("localhost:6379", "expected redis://localhost:6379"),
             ("a:1, b:2", "`a:1, b:2` is not a valid URL"),
             ("a:1, b:2", "expected redis://a:1,redis://b:2"),
-            ("redis://a,b:6379", "each URL of a list"),
+            ("redis://a,b:6379", "each URL in a list"),
             ("redis://a:1,b:2", "redis+cluster://"),
-            ("redis://me:pw@a:1,b:2", "each URL of a list"),
-            ("", "it is empty; expected redis://"),
+            ("redis://me:pw@a:1,b:2", "each URL in a list"),
+            ("", "the URL is empty; expected redis://"),
         ] {
             assert!(rejection(url).contains(expected), "{}", rejection(url));
         }

@@ -29,23 +29,32 @@ impl Bench {
         let token = self
             .granted(&one, TTL, "free keys are granted to a reader")
             .await;
-        let next = self.granted(&other, TTL, "and to another").await;
+        let next = self
+            .granted(&other, TTL, "a shared key is granted to another reader")
+            .await;
         assert!(next > token, "readers raise the counters too");
         assert_held(
             &self.ask(acquire(&writer, TTL)).await,
             "readers keep a writer out",
         );
         self.expect(release(&one), LEFT, "a reader leaves").await;
-        self.expect(release(&one), Reply::NotHeld, "once").await;
+        self.expect(release(&one), Reply::NotHeld, "a reader leaves only once")
+            .await;
         self.expect(extend(&other, TTL), Reply::Done, "the other reader stays")
             .await;
         assert_held(
             &self.ask(acquire(&writer, TTL)).await,
-            "and keeps a writer out",
+            "the remaining reader keeps a writer out",
         );
         self.expect(release(&other), LEFT, "the last reader leaves")
             .await;
-        let larger = self.granted(&writer, TTL, "and frees the keys").await;
+        let larger = self
+            .granted(
+                &writer,
+                TTL,
+                "the keys are free once the last reader has left",
+            )
+            .await;
         assert!(
             larger > next,
             "a writer gets a larger token than the readers before it"
@@ -57,7 +66,7 @@ impl Bench {
         self.expect(
             heal(&one),
             Reply::NotHeld,
-            "also those that had the lock before",
+            "a writer also keeps out readers that had the lock before",
         )
         .await;
         self.expect(release(&writer), LEFT, "the writer releases")
@@ -69,22 +78,32 @@ impl Bench {
         let (short, long) = (reader(&keys), reader(&keys));
         self.granted(&long, TTL, "a free key is granted to a reader")
             .await;
-        self.granted(&short, Duration::from_millis(40), "and to another")
-            .await;
+        self.granted(
+            &short,
+            Duration::from_millis(40),
+            "a shared key is granted to another reader",
+        )
+        .await;
         let start = Instant::now();
         while self.ask(extend(&short, Duration::ZERO)).await != Ok(Reply::NotHeld) {
             assert!(
                 start.elapsed() < RESPONSE_LIMIT,
-                "a reader ends with its ttl, also if others stay"
+                "a reader expires with its ttl, even if others stay"
             );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        self.expect(extend(&long, TTL), Reply::Done, "the others stay")
-            .await;
+        self.expect(
+            extend(&long, TTL),
+            Reply::Done,
+            "the other readers stay when one expires",
+        )
+        .await;
         self.expect(heal(&short), Reply::Done, "a reader gets its place back")
             .await;
-        self.expect(release(&short), LEFT, "and leaves").await;
-        self.expect(release(&long), LEFT, "as the others do").await;
+        self.expect(release(&short), LEFT, "a healed reader leaves")
+            .await;
+        self.expect(release(&long), LEFT, "the remaining reader leaves")
+            .await;
     }
 
     pub(super) async fn lets_waiting_writers_go_first(&self) {
@@ -96,17 +115,26 @@ impl Bench {
             .await;
         assert_held(
             &self.ask(acquire(&new, TTL)).await,
-            "new readers wait behind it",
+            "new readers wait behind a writer's mark",
         );
-        self.expect(extend(&present, TTL), Reply::Done, "present readers stay")
-            .await;
-        self.expect(release(&present), LEFT, "until they are done")
-            .await;
+        self.expect(
+            extend(&present, TTL),
+            Reply::Done,
+            "current readers stay despite a writer's mark",
+        )
+        .await;
+        self.expect(
+            release(&present),
+            LEFT,
+            "a current reader leaves despite a writer's mark",
+        )
+        .await;
         assert_held(&self.ask(acquire(&new, TTL)).await, "the writer comes next");
-        self.expect(release(&mark), LEFT, "it takes its mark away")
+        self.expect(release(&mark), LEFT, "a writer removes its mark")
             .await;
-        self.granted(&new, TTL, "then new readers get the lock")
+        self.granted(&new, TTL, "new readers get the lock once the mark is gone")
             .await;
-        self.expect(release(&new), LEFT, "and leave").await;
+        self.expect(release(&new), LEFT, "a new reader leaves")
+            .await;
     }
 }

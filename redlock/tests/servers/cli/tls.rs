@@ -74,7 +74,7 @@ async fn an_unusable_tls_file_or_option_is_rejected_as_a_usage_error() {
         (
             &tls.url,
             &["--cert", &tls.cert, "--key", &other.key],
-            "does not belong",
+            "does not match the client certificate",
         ),
         (&tls.url, &["--cert", &tls.cert], "--key"),
         (

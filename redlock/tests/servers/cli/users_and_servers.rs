@@ -103,7 +103,7 @@ async fn preflight_consistently_rejects_a_plain_url_to_one_shard_of_a_cluster() 
     // The slot of `job` is 2906, and that of `{a}` is 15495.
     let url = shards[2].url();
     let cause = &format!(
-        "only a part of a cluster; write redis+cluster://{}",
+        "only one part of a cluster; write redis+cluster://{}",
         shards[2].addr()
     );
     both_do("a shard", &url, &[], Expected::Refused(cause)).await;

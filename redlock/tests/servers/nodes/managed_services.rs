@@ -117,9 +117,7 @@ async fn locks_work_with_one_warning_on_a_server_that_denies_info_client_and_hel
     }
     let lines = logs::about(&server.url());
     assert!(
-        lines.len() == 1
-            && lines[0].0 == Level::WARN
-            && lines[0].1.contains("cannot be recognised"),
+        lines.len() == 1 && lines[0].0 == Level::WARN && lines[0].1.contains("cannot be detected"),
         "{lines:?}"
     );
 }

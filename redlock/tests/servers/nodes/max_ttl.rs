@@ -67,7 +67,7 @@ async fn clients_with_different_max_ttl_each_log_one_warning() {
         let lines = logs::about(&node).into_iter();
         lines
             .filter(|(level, text)| {
-                *level == Level::WARN && text.contains("use the same in all clients")
+                *level == Level::WARN && text.contains("use the same value in every client")
             })
             .collect()
     };

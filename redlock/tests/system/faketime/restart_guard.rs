@@ -115,7 +115,7 @@ async fn a_clock_skew_of_two_seconds_does_not_quarantine_a_long_running_node() {
         .expect("the node is up for longer than the wait and twice the difference");
     let preflight = manager().preflight().await.to_string();
     assert!(
-        preflight.contains("its clock differs from ours by -"),
+        preflight.contains("clock differs from this client's by -"),
         "{preflight}"
     );
 }

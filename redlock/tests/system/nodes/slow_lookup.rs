@@ -46,5 +46,5 @@ async fn a_slow_dns_lookup_is_reported_on_timeout_and_a_longer_wait_runs_the_job
     let impatient = run(&["--wait", "0", "--node-timeout", "2s"]).await;
     assert_status(&impatient, 69);
     let said = stderr(&impatient);
-    assert!(said.contains("the look-up of the host name"), "{said}");
+    assert!(said.contains("the host name lookup"), "{said}");
 }

@@ -148,7 +148,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // A retried acquire finds its own key if the server has rejected the release before it.
             // Report an error, because after `Held` the caller would not release the key.
             Reply::Held { value, .. } if pending.is_retry() && pending.has_value(value) => {
-                let detail = "the server has rejected the clean-up of an earlier try";
+                let detail = "the server rejected the release that cleans up after an earlier \
+                    attempt";
                 pending.respond(Err(NodeError::new(Cause::NotReady, detail)));
             }
             // Subtract this connection from the subscribers that the server has counted, if its

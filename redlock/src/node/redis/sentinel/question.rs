@@ -26,9 +26,9 @@ const SILENCE: Duration = Duration::from_secs(2);
 /// After this time without a response, a spare connection may ask too.
 const LATE: Duration = Duration::from_millis(250);
 
-const LOGIN: &str = "the login of the Sentinels stands at the end of the URL: \
+const LOGIN: &str = "put the Sentinels' login at the end of the URL: \
     ?sentinel_username=…&sentinel_password=…";
-const NO_SENTINEL: &str = "the server is no Sentinel; for a plain server write redis://";
+const NO_SENTINEL: &str = "the server is not a Sentinel; for a plain server write redis://";
 
 /// Keeps the report of Sentinel number `number` up to date.
 pub(super) async fn keep_asking(board: Arc<Board>, number: usize) {
@@ -248,9 +248,9 @@ fn with_advice(error: NodeError) -> NodeError {
 /// Returns the advice for an unknown service, at a Sentinel that has the `known` ones.
 fn other_services(known: &[String]) -> String {
     if known.is_empty() {
-        "write the name from `sentinel monitor` behind the hosts".to_owned()
+        "write the name from `sentinel monitor` after the hosts".to_owned()
     } else {
-        format!("expected `{}` behind the hosts", known.join("` or `"))
+        format!("expected `{}` after the hosts", known.join("` or `"))
     }
 }
 

@@ -10,11 +10,11 @@ use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
 use crate::node::{Warning, WarningKind};
 
-const NO_AGE: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a new \
-    process does not notice a recent failover, which can give two holders";
+const NO_AGE: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a \
+    new process cannot detect a recent failover, and a lock can end up with two holders";
 const TWO: &str = "the URL has two Sentinels, so one failed Sentinel leaves no majority; use three";
-const SHORT_GUARD: &str =
-    "the restart guard is off or shorter than its default, so a failover can give two holders";
+const SHORT_GUARD: &str = "the restart guard is off or shorter than its default, so a failover can give a lock two \
+     holders";
 
 /// What lets the responses of the primary count.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -115,8 +115,8 @@ fn without_majority(address: &Address, support: Support) -> Option<Warning> {
         Support::Unchecked => "",
     };
     let text = format!(
-        "no majority of the Sentinels confirms the primary {address}; locks go on \
-         there{condition}, but a failover can give two holders"
+        "no majority of the Sentinels confirms the primary {address}; locking continues \
+         there{condition}, but a failover can give a lock two holders"
     );
     Some(Warning::new(WarningKind::NoMajority, text))
 }
@@ -126,14 +126,14 @@ fn unlisted(listed: usize, known: usize) -> Option<Warning> {
     let text = match listed {
         _ if listed >= known => return None,
         1 => format!(
-            "the URL has one address for {known} Sentinels, so a failover can give two holders; \
-             list each Sentinel by its own name, because an address in front of several, such as \
-             a Kubernetes Service, counts as one. If the other Sentinels are permanently gone, let \
-             SENTINEL RESET forget them instead"
+            "the URL has one address for {known} Sentinels, so a failover can give a lock two \
+             holders; list each Sentinel by its own name, because an address in front of \
+             several, such as a Kubernetes Service, counts as one. If the other Sentinels are \
+             permanently gone, run SENTINEL RESET to forget them instead"
         ),
         _ => format!(
-            "the URL has only {listed} of the {known} Sentinels, so a failover can give two \
-             holders; list all of them, or let SENTINEL RESET forget those that are gone"
+            "the URL has only {listed} of the {known} Sentinels, so a failover can give a lock \
+             two holders; list all of them, or run SENTINEL RESET to forget those that are gone"
         ),
     };
     Some(Warning::new(WarningKind::SecondHolder, text))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use redis::{ErrorKind, RedisResult};
 use rustls::crypto::CryptoProvider;
 
-pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider; call `install_default()` of \
+pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider; call `install_default()` on \
     your provider first, or enable the feature `tls` of the crate `redlock`";
 
 /// Returns the provider for a connection that this crate opens.

@@ -24,10 +24,10 @@ impl ClusterUrl {
     fn read(url: &str) -> Result<Self, String> {
         let parts = Parts::of(url, DEFAULT_PORT)?;
         if !matches!(parts.path, "" | "0") {
-            return Err("it has a path, but a cluster has only the database 0".to_owned());
+            return Err("the URL has a path, but a cluster has only database 0".to_owned());
         }
         if !parts.query.is_empty() {
-            return Err("it has a parameter, but a cluster takes none".to_owned());
+            return Err("the URL has a parameter, but a cluster takes none".to_owned());
         }
         Ok(Self {
             name: parts.name(),

@@ -44,7 +44,7 @@ fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Resul
         Ok(named) if named != used => {
             let form = match info.addr() {
                 ConnectionAddr::Unix(_) => format!("only `db={named}`"),
-                _ => format!("`/{named}` behind the address"),
+                _ => format!("`/{named}` after the address"),
             };
             Err(format!(
                 "the parameter `{name}` names database {named}, but the rest of the URL means \
@@ -108,12 +108,11 @@ impl Ignored {
         } else if mentions(["ssl", "tls"]) && matches!(address, ConnectionAddr::Tcp(..)) {
             "the connection is in plain text; for TLS, write rediss://".to_owned()
         } else if mentions(["user", "pass"]) {
-            "a login stands before the host, as in redis://user:password@host".to_owned()
+            "put the login before the host, as in redis://user:password@host".to_owned()
         } else {
             "drop them".to_owned()
         };
         let names = self.names.join(", ");
-        (!names.is_empty())
-            .then(|| format!("parameters of its URL are ignored ({names}); {advice}"))
+        (!names.is_empty()).then(|| format!("some URL parameters are ignored ({names}); {advice}"))
     }
 }

@@ -34,7 +34,7 @@ impl<'a> Parts<'a> {
         let (login, rest) = rest.split_at(rest.find('@').map_or(0, |at| at + 1));
         if rest.contains('@') || login.contains(['/', '?', '#']) {
             return Err(format!(
-                "an `@` stands elsewhere than before the first host; {ENCODING}"
+                "an `@` may only appear directly before the first host; {ENCODING}"
             ));
         }
         let (rest, fragment) = rest.split_at(rest.find('#').unwrap_or(rest.len()));

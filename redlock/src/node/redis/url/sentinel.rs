@@ -40,7 +40,7 @@ impl SentinelUrl {
         }
         let database: u32 = database
             .parse()
-            .map_err(|_| "the database behind the service is no number")?;
+            .map_err(|_| "the database after the service name is not a number")?;
         let login = login_of_sentinels(parts.query)?;
         let servers = parts.servers()?;
         let primary = servers[0].redis_settings().clone().set_db(database.into());
@@ -72,7 +72,7 @@ fn login_of_sentinels(query: &str) -> Result<RedisConnectionInfo, String> {
             // Do not name an unknown parameter behind the password, because it may be the rest of a
             // password that contains `&`.
             _ if login.password().is_some() => {
-                let reason = "the parameter behind sentinel_password is unknown; in a password \
+                let reason = "the parameter after sentinel_password is unknown; in a password \
                     write `&` as %26";
                 return Err(reason.to_owned());
             }

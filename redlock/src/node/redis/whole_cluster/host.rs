@@ -23,7 +23,8 @@ use crate::node::redis::{cluster, errors, session};
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// What a cluster means by the port 0.
-const NO_ADDRESS: &str = "the cluster has lost its address, because another server responds there";
+const NO_ADDRESS: &str = "the cluster has dropped this server's address, because another server \
+    responds there";
 
 /// `None` while the client connects.
 type State = Option<Result<MultiplexedConnection, NodeError>>;
@@ -76,7 +77,13 @@ impl Host {
     /// Waits for the outcome of the present attempt to connect.
     pub(super) async fn connection(&self) -> Result<MultiplexedConnection, NodeError> {
         let outcome = self.connection_within(Duration::MAX).await;
-        outcome.unwrap_or_else(|| Err(NodeError::new(Cause::Refused, "the attempt has ended")))
+        outcome.unwrap_or_else(|| {
+            Err(NodeError::new(
+                Cause::Refused,
+                "the connection attempt was \
+            aborted",
+            ))
+        })
     }
 
     /// The same, but returns `None` if the attempt is still open `limit` after its start.

@@ -12,8 +12,8 @@ use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::redis::hosts::Address;
 
-const FOREIGN: &str = "it lists none of the primaries that this client knows, so its address may \
-    have passed to another cluster";
+const FOREIGN: &str = "the server lists none of the primaries that this client knows, so its \
+    address may now belong to another cluster";
 
 /// The servers of one cluster, by the last answer that has passed. The first answer always passes.
 #[derive(Default)]

@@ -8,7 +8,7 @@ use crate::error::{Cause, NodeError};
 use crate::node::redis::cluster::SLOTS;
 use crate::node::redis::hosts::Address;
 
-const NO_SLOTS: &str = "it knows no slots; it may have left the cluster";
+const NO_SLOTS: &str = "the server reports no slots, so it may have left the cluster";
 pub(super) const NO_NAME: &str = "a primary announces no host name; with \
     cluster-preferred-endpoint-type hostname, each server needs a cluster-announce-hostname";
 

@@ -10,7 +10,7 @@ use crate::node::redis::hosts::Address;
 use crate::node::{Warning, WarningKind};
 
 const MOVED: &str = "the known servers of the cluster were gone, and the URL leads to another \
-    cluster, so locks go there now; it does not know the locks of the former one";
+    cluster, so locks now go to that cluster, which does not know the old cluster's locks";
 
 /// The warnings of one node.
 pub(super) struct Warnings {

@@ -220,7 +220,7 @@ async fn run_and_preflight_warn_of_a_url_that_lacks_some_sentinels() {
         assert_status(&output, 0);
         let said = stdout(&output) + &stderr(&output);
         assert!(said.contains("Kubernetes Service, counts as one"), "{said}");
-        assert!(said.contains("gone, let SENTINEL RESET"), "{said}");
+        assert!(said.contains("gone, run SENTINEL RESET"), "{said}");
 
         let output = against(&url_of(&sentinels[..2]), args).await;
         assert_status(&output, 0);

@@ -85,14 +85,14 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Returns the existing lock keys that start with `prefix` and have a token counter, in any
-    /// order. The search fails if any one step takes longer than `patience`.
+    /// order. The search fails if any one step takes longer than `step_timeout`.
     ///
     /// Implementing this is optional. Without it, [`Redlock::list`](crate::Redlock::list) reports
     /// that the node cannot scan.
     fn held_keys(
         &self,
         _prefix: &str,
-        _patience: Duration,
+        _step_timeout: Duration,
     ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
         let error = NodeError::unsent(Cause::Protocol, "this kind of node cannot scan its keys");
         Box::pin(std::future::ready(Err(error.into_lasting())))
@@ -164,7 +164,7 @@ impl NodeStatus {
     }
 
     /// Returns the status of a node that rejects new locks with `rejection`, or votes.
-    fn of(rejection: Option<&NodeError>) -> Self {
+    fn from_rejection(rejection: Option<&NodeError>) -> Self {
         Self {
             ineligible: rejection.map(|rejection| rejection.cause().clone()),
             detail: rejection.map_or("", NodeError::detail).to_owned(),

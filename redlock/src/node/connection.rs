@@ -2,7 +2,7 @@
 //! blocks the caller.
 //!
 //! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the
-//! [`State`].
+//! [`SharedState`].
 //!
 //! # The way of a request
 //!
@@ -72,7 +72,7 @@ pub(crate) use self::progress::Progress;
 #[cfg(feature = "redis")]
 pub(crate) use self::progress::Step;
 use self::stall::Stall;
-use self::subscriptions::{Subscriptions, Unsubscribe};
+use self::subscriptions::{Subscriptions, UnsubscribeOnDrop};
 #[cfg(any(feature = "redis", feature = "sim"))]
 pub(crate) use self::transport::CallLimits;
 pub(crate) use self::transport::{Call, CallError, Notice, Session, Transport};
@@ -86,17 +86,17 @@ use crate::node::{ConnectionState, NodeInfo, NodeStatus, Peers, Request, Respond
 /// The handle of one connection.
 pub(crate) struct Connection<S> {
     transport: Arc<Transport<S>>,
-    state: Arc<State>,
+    state: Arc<SharedState>,
     /// The channel to the worker, once it was started.
     sender: Mutex<Option<UnboundedSender<Pending>>>,
 }
 
 /// What a handle and its worker share.
-pub(crate) struct State {
+pub(crate) struct SharedState {
     name: Arc<str>,
     is_cluster: bool,
     clock: Clock,
-    known: Mutex<Known>,
+    known: Mutex<KnownStatus>,
     subscriptions: Mutex<Subscriptions>,
     /// Wakes the worker when subscriptions have changed.
     resubscribe: Notify,
@@ -104,7 +104,7 @@ pub(crate) struct State {
     stall: Stall,
 }
 
-struct Known {
+struct KnownStatus {
     eligibility: Eligibility,
     connection: ConnectionState,
     handshake_at: Option<Instant>,
@@ -120,13 +120,13 @@ struct Known {
     /// Whether the current outage was logged.
     has_warned: bool,
     /// The problems of the server that were logged.
-    problems: BTreeSet<String>,
+    logged_problems: BTreeSet<String>,
 }
 
 impl<S: Session + 'static> Connection<S> {
     /// Returns a connection to the node called `name`. It connects at its first use.
     pub(crate) fn new(name: Arc<str>, transport: Transport<S>) -> Self {
-        let known = Known {
+        let known = KnownStatus {
             eligibility: Eligibility::new(transport.clock),
             connection: ConnectionState::Connecting,
             handshake_at: None,
@@ -135,9 +135,9 @@ impl<S: Session + 'static> Connection<S> {
             has_slots: false,
             outage: None,
             has_warned: false,
-            problems: BTreeSet::new(),
+            logged_problems: BTreeSet::new(),
         };
-        let state = State {
+        let state = SharedState {
             name,
             is_cluster: transport.is_cluster,
             clock: transport.clock,
@@ -164,7 +164,7 @@ impl<S: Session + 'static> Connection<S> {
 
     /// Opens a further connection, which the worker does not use.
     #[cfg(feature = "redis")]
-    pub(crate) fn open_another(
+    pub(crate) fn open_separate(
         &self,
     ) -> impl Future<Output = Result<S, NodeError>> + Send + use<S> {
         let transport = Arc::clone(&self.transport);
@@ -178,10 +178,10 @@ impl<S: Session + 'static> Connection<S> {
         }
         let slots = self.state.backlog.slots(&request);
         let Some(slot) = slots.take() else {
-            let detail = format!("{} requests are already waiting", slots.most);
+            let detail = format!("{} requests are already waiting", slots.capacity);
             return responder.send(Err(NodeError::unsent(Cause::Backlog, detail)));
         };
-        self.push(Pending::new(request, responder, slot));
+        self.send_to_worker(Pending::new(request, responder, slot));
     }
 
     /// Notifies `subscriber` of releases of `keys` until the returned value is dropped.
@@ -192,7 +192,7 @@ impl<S: Session + 'static> Connection<S> {
     ) -> Box<dyn Send + Sync> {
         self.state.subscriptions.lock().add(keys, &subscriber);
         self.state.resubscribe.notify_one();
-        Box::new(Unsubscribe {
+        Box::new(UnsubscribeOnDrop {
             state: Arc::clone(&self.state),
             keys: Arc::clone(keys),
             subscriber,
@@ -201,8 +201,8 @@ impl<S: Session + 'static> Connection<S> {
 
     pub(crate) fn status(&self) -> NodeStatus {
         let known = self.state.known.lock();
-        let ineligible = || known.eligibility.ineligible(&self.state.name);
-        let rejection = known.outage.clone().or_else(ineligible);
+        let ineligibility = || known.eligibility.ineligibility(&self.state.name);
+        let rejection = known.outage.clone().or_else(ineligibility);
         NodeStatus {
             connection: known.connection,
             handshake_at: known.handshake_at,
@@ -215,8 +215,8 @@ impl<S: Session + 'static> Connection<S> {
             short_down_after: known
                 .eligibility
                 .primary()
-                .and_then(|it| it.short_down_after),
-            ..NodeStatus::of(rejection.as_ref())
+                .and_then(|primary| primary.short_down_after),
+            ..NodeStatus::from_rejection(rejection.as_ref())
         }
     }
 
@@ -229,7 +229,7 @@ impl<S: Session + 'static> Connection<S> {
 
     /// Sends `pending` to the worker, and starts one if there is none: a worker ends with its
     /// runtime.
-    fn push(&self, pending: Pending) {
+    fn send_to_worker(&self, pending: Pending) {
         let mut sender = self.sender.lock();
         let pending = match &*sender {
             None => pending,
@@ -255,7 +255,7 @@ impl<S: Session + 'static> Connection<S> {
     }
 }
 
-impl State {
+impl SharedState {
     fn response_time(&self) -> Duration {
         self.known.lock().response_time
     }
@@ -266,38 +266,38 @@ impl State {
     }
 
     /// Loads the script on a server, and notes its `INFO`.
-    async fn introduce(&self, session: &mut impl Session) -> Result<(), NodeError> {
+    async fn handshake(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let max_ttl = self.known.lock().eligibility.max_ttl();
-        let info = session.introduce(max_ttl).await?;
-        self.introduced(session, info.as_ref());
+        let info = session.handshake(max_ttl).await?;
+        self.record_handshake(session, info.as_ref());
         Ok(())
     }
 
     /// Notes what the introduction of `session` has found.
-    fn introduced(&self, session: &impl Session, info: Option<&NodeInfo>) {
+    fn record_handshake(&self, session: &impl Session, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.handshake_at = Some(Instant::now());
         known.publishes = session.publishes();
         known.eligibility.missing_permission = session.missing_permission();
         known.eligibility.without_floor = session.without_floor();
         drop(known);
-        self.informed(info);
+        self.record_info(info);
     }
 
     /// Notes the `INFO` of the connected server. Logs each of its problems once, and the end of an
     /// outage once the node votes again.
-    fn informed(&self, info: Option<&NodeInfo>) {
+    fn record_info(&self, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.eligibility.update(&self.name, info);
         known.connection = ConnectionState::Up;
         known.outage = None;
         known.has_slots |= info.is_some_and(|info| info.cluster);
-        let votes_again = known.eligibility.ineligible(&self.name).is_none()
+        let votes_again = known.eligibility.ineligibility(&self.name).is_none()
             && std::mem::take(&mut known.has_warned);
         let mut problems = known
             .eligibility
             .problems(&self.name, info, self.is_cluster);
-        problems.retain(|problem| known.problems.insert(problem.clone()));
+        problems.retain(|problem| known.logged_problems.insert(problem.clone()));
         drop(known);
         if votes_again {
             self.log(|node| tracing::info!(%node, "the node has reconnected and is voting again"));
@@ -308,7 +308,7 @@ impl State {
     }
 
     /// Notes a failed attempt to connect. The log gets one warning for each outage.
-    fn disconnected(&self, error: &NodeError) {
+    fn record_outage(&self, error: &NodeError) {
         let mut known = self.known.lock();
         known.connection = ConnectionState::Down;
         known.outage = Some(error.clone());

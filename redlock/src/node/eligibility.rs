@@ -14,13 +14,13 @@ use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER};
 use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::Quarantine;
 
-const TOOK_OVER: &str = "a replica took over recently";
+const TOOK_OVER_MESSAGE: &str = "a replica took over recently";
 
 /// The right to vote of one node, as its handle knows it.
 pub(crate) struct Eligibility {
     clock: Clock,
     peers: Option<Peers>,
-    quarantine: Quarantine,
+    restart_guard: Quarantine,
     /// The `max_ttl` of another client, if it has made the quarantine longer.
     prolonged_by: Option<Duration>,
     is_replica: bool,
@@ -30,11 +30,11 @@ pub(crate) struct Eligibility {
     pub(crate) without_floor: Option<LongCounters>,
     time: Option<NodeTime>,
     /// The latest connection, if Sentinels have named its server.
-    following: Option<Following>,
+    following: Option<FollowedPrimary>,
 }
 
 /// A connection to a server that Sentinels have named.
-struct Following {
+struct FollowedPrimary {
     primary: Primary,
     since: Moment,
     /// Whether the connection before it led to another server.
@@ -48,7 +48,7 @@ impl Eligibility {
         Self {
             clock,
             peers: None,
-            quarantine: Quarantine::default(),
+            restart_guard: Quarantine::default(),
             prolonged_by: None,
             is_replica: false,
             missing_permission: None,
@@ -79,23 +79,23 @@ impl Eligibility {
     }
 
     /// The clock by which the manager proposes its tokens.
-    pub(crate) fn clients_clock(&self) -> Clock {
+    pub(crate) fn client_clock(&self) -> Clock {
         self.peers.as_ref().map_or(self.clock, |peers| peers.clock)
     }
 
     /// Returns the client's time of day, if its calls may raise the node's high-water mark to it.
     pub(crate) fn time_for_mark(&self) -> Option<u64> {
-        self.short_counters()?.ok()
+        self.mark_or_long_counters()?.ok()
     }
 
     /// Returns why the node keeps long counters, although the manager has no `remember_tokens`.
     pub(crate) fn long_counters(&self) -> Option<LongCounters> {
-        self.short_counters()?.err()
+        self.mark_or_long_counters()?.err()
     }
 
     /// Returns the time for the high-water mark, or why there is none. `None` if no manager wants
     /// short counters.
-    fn short_counters(&self) -> Option<Result<u64, LongCounters>> {
+    fn mark_or_long_counters(&self) -> Option<Result<u64, LongCounters>> {
         let peers = self.peers.as_ref()?;
         if peers.limits.remember.is_some() {
             return None;
@@ -109,7 +109,7 @@ impl Eligibility {
 
     /// The server of the latest connection, if Sentinels have named it.
     pub(crate) fn primary(&self) -> Option<&Primary> {
-        self.following.as_ref().map(|it| &it.primary)
+        self.following.as_ref().map(|following| &following.primary)
     }
 
     /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A
@@ -121,16 +121,16 @@ impl Eligibility {
         let former = self.following.take();
         let has_moved = former
             .as_ref()
-            .is_some_and(|it| it.primary.addresses.iter().all(is_new));
+            .is_some_and(|former| former.primary.addresses.iter().all(is_new));
         if has_moved && age.is_some() {
             // The Sentinels tell when the server took over, so judge it as a new process would.
-            (self.quarantine, self.is_replica) = (Quarantine::default(), false);
+            (self.restart_guard, self.is_replica) = (Quarantine::default(), false);
         } else if has_moved {
-            self.demoted();
+            self.note_demotion();
         }
         let guard = self.peers.as_ref().and_then(Peers::quarantine);
         let is_after_failover = has_moved || age.is_some_and(|age| Some(age) < guard);
-        self.following = Some(Following {
+        self.following = Some(FollowedPrimary {
             primary,
             since: now,
             has_moved,
@@ -138,7 +138,7 @@ impl Eligibility {
         });
         self.update(name, info);
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
-            self.quarantine.promoted(age, now);
+            self.restart_guard.promoted(age, now);
         }
         let may_lack_keys = is_after_failover && former.is_some();
         if let Some(peers) = self.peers.as_ref().filter(|_| may_lack_keys) {
@@ -150,20 +150,23 @@ impl Eligibility {
     /// changes of role cannot be recognised, and the node votes.
     pub(crate) fn update(&mut self, name: &str, info: Option<&NodeInfo>) {
         let time = info.and_then(|info| info.unix_micros);
-        self.time = time.map(|time| NodeTime::new(time, self.clients_clock()));
+        self.time = time.map(|time| NodeTime::new(time, self.client_clock()));
         // Sentinels show a promotion also to a user who may not run `INFO`.
         let silent = self.following.as_ref().map(|_| NodeInfo::default());
         let (Some(peers), Some(info)) = (&self.peers, info.or(silent.as_ref())) else {
-            (self.quarantine, self.is_replica) = (Quarantine::default(), false);
+            (self.restart_guard, self.is_replica) = (Quarantine::default(), false);
             return;
         };
         let now = self.clock.now();
-        let standing = self.following.as_ref().map(|it| &it.primary.standing);
-        if let Some(agreed_at) = standing.and_then(|it| it.borrow().agreed_at)
-            && self.quarantine.is_on()
+        let status = self
+            .following
+            .as_ref()
+            .map(|following| &following.primary.status);
+        if let Some(agreed_at) = status.and_then(|status| status.borrow().agreed_at)
+            && self.restart_guard.is_on()
         {
             // Other clients could use the old primary until the majority agreed.
-            self.quarantine.promoted(now.since(agreed_at), now);
+            self.restart_guard.promoted(now.since(agreed_at), now);
         }
         // The quarantine is how long a restarted server may not vote, and it must cover the longest
         // lease of any client. Read its length before `meet` replaces the server's last report,
@@ -174,11 +177,13 @@ impl Eligibility {
         let was_replica = std::mem::replace(&mut self.is_replica, info.role == Role::Replica);
         if let Some(length) = peers.quarantine().max(before) {
             let was_promoted = was_replica && !self.is_replica;
-            self.quarantine
-                .observe(info.start(), was_promoted, length, now);
+            self.restart_guard
+                .observe(info.start_report(), was_promoted, length, now);
         }
         let longer = longer_before.max(peers.longer_max_ttl());
-        self.prolonged_by = self.quarantined().and(self.prolonged_by.max(longer));
+        self.prolonged_by = self
+            .restart_guard_remaining()
+            .and(self.prolonged_by.max(longer));
     }
 
     /// Returns what an operator should change about the node called `name`, which reports `info`.
@@ -204,26 +209,26 @@ impl Eligibility {
 
     /// How long the node is still in quarantine. Zero if only the next `INFO` is missing; `None` if
     /// it is not.
-    pub(crate) fn quarantined(&self) -> Option<Duration> {
-        let now = self.quarantine.is_on().then(|| self.clock.now())?;
-        self.quarantine.remaining(now)
+    pub(crate) fn restart_guard_remaining(&self) -> Option<Duration> {
+        let now = self.restart_guard.is_on().then(|| self.clock.now())?;
+        self.restart_guard.remaining(now)
     }
 
     /// Notes that the server rejected a write as a replica. It may be promoted before the next
     /// `INFO`.
-    pub(crate) fn demoted(&mut self) {
+    pub(crate) fn note_demotion(&mut self) {
         self.is_replica = true;
     }
 
     /// Why the node called `name` does not vote on new locks, if it does not.
-    pub(crate) fn ineligible(&self, name: &str) -> Option<NodeError> {
+    pub(crate) fn ineligibility(&self, name: &str) -> Option<NodeError> {
         let duplicate = self
             .peers
             .as_ref()
             .and_then(|peers| peers.duplicate_of(name));
-        self.unusable(duplicate)
+        self.unusable_error(duplicate)
             .or_else(|| self.missing_permission.clone())
-            .or_else(|| self.in_quarantine())
+            .or_else(|| self.restart_guard_error())
     }
 
     /// Why the node called `name` may not apply `request`, if it may not.
@@ -235,15 +240,15 @@ impl Eligibility {
     pub(crate) fn rejection(&self, name: &str, request: &Request) -> Option<NodeError> {
         match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
-            Request::Acquire { .. } => self.ineligible(name),
+            Request::Acquire { .. } => self.ineligibility(name),
             Request::Extend { ttl, .. } if !ttl.is_zero() && self.old_primary_may_grant() => {
-                let detail = format!("{TOOK_OVER}, and cannot renew leases yet");
+                let detail = format!("{TOOK_OVER_MESSAGE}, and cannot renew leases yet");
                 Some(NodeError::unsent(Cause::NotReady, detail))
             }
-            _ => self.unusable(
+            _ => self.unusable_error(
                 self.peers
                     .as_ref()
-                    .and_then(|peers| peers.earlier_name(name)),
+                    .and_then(|peers| peers.earlier_duplicate_of(name)),
             ),
         }
     }
@@ -253,37 +258,37 @@ impl Eligibility {
     fn old_primary_may_grant(&self) -> bool {
         let following = self.following.as_ref();
         let Some(following) =
-            following.filter(|it| it.is_after_failover && self.quarantine.is_on())
+            following.filter(|following| following.is_after_failover && self.restart_guard.is_on())
         else {
             return false;
         };
-        let standing = following.primary.standing.borrow();
-        let since = standing.agreed_at.unwrap_or(following.since);
-        standing.is_disputed || self.clock.now() < since.after(CONFIRMATION)
+        let status = following.primary.status.borrow();
+        let since = status.agreed_at.unwrap_or(following.since);
+        status.is_disputed || self.clock.now() < since.after(CONFIRMATION)
     }
 
     /// Returns why the node is no independent master, if it is a replica, is cut off from its
     /// Sentinels and replicas, or has a `duplicate`.
-    fn unusable(&self, duplicate: Option<String>) -> Option<NodeError> {
+    fn unusable_error(&self, duplicate: Option<String>) -> Option<NodeError> {
         if self.is_replica {
             return Some(NodeError::unsent(Cause::Replica, ""));
         }
-        if let Some(primary) = self.primary().filter(|it| it.is_cut_off()) {
+        if let Some(primary) = self.primary().filter(|primary| primary.is_cut_off()) {
             return Some(primary.cut_off_error().into_unsent());
         }
         duplicate.map(|other| NodeError::unsent(Cause::SameServer { other }, ""))
     }
 
-    fn in_quarantine(&self) -> Option<NodeError> {
-        let remaining = self.quarantined()?;
+    fn restart_guard_error(&self) -> Option<NodeError> {
+        let remaining = self.restart_guard_remaining()?;
         let took_over = self
-            .quarantine
+            .restart_guard
             .is_after_promotion()
             .then(|| match &self.following {
                 Some(following) if !following.has_moved => {
-                    format!("{TOOK_OVER}; starting or resetting most Sentinels has the same effect")
+                    format!("{TOOK_OVER_MESSAGE}; starting or resetting most Sentinels has the same effect")
                 }
-                _ => TOOK_OVER.to_owned(),
+                _ => TOOK_OVER_MESSAGE.to_owned(),
             });
         let prolonged = self.prolonged_by.map(|max_ttl| {
             format!(
@@ -348,7 +353,7 @@ mod tests {
             addresses: addresses.chars().map(String::from).collect(),
             age: age.map(Duration::from_secs),
             short_down_after: None,
-            standing: watch::Sender::default().subscribe(),
+            status: watch::Sender::default().subscribe(),
         }
     }
 
@@ -381,7 +386,11 @@ mod tests {
             let (mut node, peers) = node();
             node.follow("node", primary("ab", Some(99)), Some(&server("1")));
             node.follow("node", primary(addresses, age), run_id.map(server).as_ref());
-            assert_eq!(node.quarantined().map(|it| it.as_secs()), guard, "{case}");
+            assert_eq!(
+                node.restart_guard_remaining().map(|it| it.as_secs()),
+                guard,
+                "{case}"
+            );
             assert_eq!(
                 peers.moves().notified().now_or_never().is_some(),
                 checks,
@@ -406,8 +415,11 @@ mod tests {
                     }),
                 );
             }
-            assert_eq!(node.quarantined().map(|it| it.as_secs()), Some(61));
-            let error = node.ineligible("node").unwrap();
+            assert_eq!(
+                node.restart_guard_remaining().map(|it| it.as_secs()),
+                Some(61)
+            );
+            let error = node.ineligibility("node").unwrap();
             assert!(error.detail().contains("a max_ttl of 60s"), "{error}");
         }
     }

@@ -11,12 +11,12 @@ use crate::failpoint::planted;
 
 /// How far a client's clock may be ahead of the node's, if the client is to raise the high-water
 /// mark.
-const MOST_LEAD: Duration = Duration::from_secs(5);
+const MAX_CLOCK_LEAD: Duration = Duration::from_secs(5);
 
 /// The mark rises in steps of this many microseconds, so that most calls of a busy client need not
 /// write it. A larger step would cost write-backs: when the floor rises, it is ahead of the
 /// proposals for up to one step.
-const STEP: u64 = 5_000;
+const MARK_STEP_MICROS: u64 = 5_000;
 
 /// Why a node keeps long counters for a client with default settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ impl fmt::Display for LongCounters {
             Self::ClockUnknown => f.write_str("the client cannot read the server's clock in INFO"),
             Self::ClockAhead => write!(
                 f,
-                "the client's clock is more than {MOST_LEAD:?} ahead of the server's"
+                "the client's clock is more than {MAX_CLOCK_LEAD:?} ahead of the server's"
             ),
         }
     }
@@ -70,13 +70,14 @@ impl NodeTime {
     /// The node's time is carried forward on the clock of the leases. So a jump of the client's
     /// wall clock shows at once.
     pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCounters> {
-        let latest =
-            Duration::from_micros(self.unix_micros) + clock.now().since(self.read_at) + MOST_LEAD;
+        let latest = Duration::from_micros(self.unix_micros)
+            + clock.now().since(self.read_at)
+            + MAX_CLOCK_LEAD;
         let time = clock.unix_micros();
         if Duration::from_micros(time) > latest && !planted("clock-ahead-raises-mark") {
             return Err(LongCounters::ClockAhead);
         }
-        Ok(time.next_multiple_of(STEP))
+        Ok(time.next_multiple_of(MARK_STEP_MICROS))
     }
 }
 

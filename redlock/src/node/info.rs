@@ -4,10 +4,10 @@ use crate::protocol::restart::Start;
 
 /// A larger clock difference is a problem. A restarted node stays in quarantine longer by twice the
 /// difference.
-const CLOCK_DIFFERENCE_MS: u64 = 1_000;
+const MAX_CLOCK_DIFFERENCE_MS: u64 = 1_000;
 
 /// From this share of `maxmemory` on, in percent, the memory of a server is a problem.
-const FULL: u64 = 80;
+const MEMORY_WARNING_PERCENT: u64 = 80;
 
 /// The problem of a node whose URL ends in `#insecure`.
 pub(crate) const UNVERIFIED: &str = "the node's certificate is not checked (#insecure), so any server on the network path can \
@@ -65,7 +65,7 @@ pub enum Role {
 
 impl NodeInfo {
     /// Returns what the server tells about its start.
-    pub(crate) fn start(&self) -> Start {
+    pub(crate) fn start_report(&self) -> Start {
         let clock_difference =
             Duration::from_millis(self.clock_ahead_ms.unwrap_or_default().unsigned_abs());
         Start {
@@ -92,7 +92,7 @@ impl NodeInfo {
         problems.extend(info.memory_problem());
         if let Some(ahead) = info
             .clock_ahead_ms
-            .filter(|ahead| ahead.unsigned_abs() > CLOCK_DIFFERENCE_MS)
+            .filter(|ahead| ahead.unsigned_abs() > MAX_CLOCK_DIFFERENCE_MS)
         {
             let seconds = ahead / 1_000;
             problems.push(format!(
@@ -129,7 +129,7 @@ impl NodeInfo {
     fn memory_problem(&self) -> Option<String> {
         let limit = self.max_memory?;
         let percent = self.used_memory?.saturating_mul(100).checked_div(limit)?;
-        (percent >= FULL).then(|| {
+        (percent >= MEMORY_WARNING_PERCENT).then(|| {
             format!(
                 "the node uses {} % or more of its maxmemory of {limit} bytes, and cannot grant \
                  locks once it is full; raise maxmemory, or set a short remember_tokens if the \

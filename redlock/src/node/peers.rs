@@ -26,7 +26,7 @@ pub struct Peers {
     is_observer: bool,
     /// Whether the manager has only one node.
     pub(super) is_only_node: bool,
-    servers: Arc<Mutex<BTreeMap<String, Server>>>,
+    servers: Arc<Mutex<BTreeMap<String, ServerReport>>>,
     /// Whether two of `servers` have one run id. Each acquire asks, so the usual case needs no
     /// lock.
     has_duplicates: Arc<AtomicBool>,
@@ -40,7 +40,7 @@ impl std::panic::RefUnwindSafe for Peers {}
 
 /// What a server has reported last.
 #[derive(Debug)]
-struct Server {
+struct ServerReport {
     run_id: Option<String>,
     /// The order in which the nodes have reached their present servers.
     rank: u64,
@@ -91,13 +91,13 @@ impl Peers {
     /// Returns how long a node is kept from voting after it starts, based on the longest lease that
     /// any node has reported. Returns `None` if the restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
-        let told = self.longer_max_ttl().unwrap_or_default();
-        self.limits.quarantine(self.guard, told)
+        let reported = self.longer_max_ttl().unwrap_or_default();
+        self.limits.quarantine(self.guard, reported)
     }
 
     /// Whether the restart guard is off, or shorter than its default.
     #[cfg(feature = "sentinel")]
-    pub(super) fn has_short_guard(&self) -> bool {
+    pub(super) fn has_short_restart_guard(&self) -> bool {
         self.quarantine() < self.limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO)
     }
 
@@ -109,9 +109,9 @@ impl Peers {
     /// The longest `max_ttl` of other clients, if it makes quarantines longer.
     pub(super) fn longer_max_ttl(&self) -> Option<Duration> {
         let servers = self.servers.lock();
-        let told = servers.values().map(|server| server.max_ttl).max()?;
+        let reported = servers.values().map(|server| server.max_ttl).max()?;
         let counts = self.guard == RestartGuard::MaxTtl && !planted("max-ttl-of-others-ignored");
-        (counts && told > self.limits.max_ttl).then_some(told)
+        (counts && reported > self.limits.max_ttl).then_some(reported)
     }
 
     /// Records what the node called `name` reports about itself.
@@ -119,25 +119,30 @@ impl Peers {
         let mut servers = self.servers.lock();
         let rank = match servers.get(name) {
             Some(known) if known.run_id == info.run_id => known.rank,
-            _ => servers.values().map(|it| it.rank + 1).max().unwrap_or(0),
+            _ => servers
+                .values()
+                .map(|server| server.rank + 1)
+                .max()
+                .unwrap_or(0),
         };
-        let server = Server {
+        let server = ServerReport {
             run_id: info.run_id.clone(),
             rank,
             max_ttl: info.max_ttl.unwrap_or_default(),
         };
         servers.insert(name.to_owned(), server);
-        let mut run_ids = servers.values().filter_map(|it| it.run_id.as_ref());
+        let mut run_ids = servers.values().filter_map(|server| server.run_id.as_ref());
         let mut seen = BTreeSet::new();
         let are_distinct = run_ids.all(|run_id| seen.insert(run_id));
         self.has_duplicates.store(!are_distinct, Ordering::Release);
     }
 
     /// Returns a node that has reached the server of the one called `name` before it.
-    pub(super) fn earlier_name(&self, name: &str) -> Option<String> {
+    pub(super) fn earlier_duplicate_of(&self, name: &str) -> Option<String> {
         let servers = self.servers.lock();
         let own = servers.get(name).filter(|own| own.run_id.is_some())?;
-        let is_earlier = |server: &Server| server.run_id == own.run_id && server.rank < own.rank;
+        let is_earlier =
+            |server: &ServerReport| server.run_id == own.run_id && server.rank < own.rank;
         let earlier = servers.iter().find(|(_, server)| is_earlier(server));
         earlier.map(|(other, _)| other.clone())
     }
@@ -200,7 +205,7 @@ mod tests {
         peers.meet("redis://10.0.0.1:1", &NodeInfo::default());
         peers.meet("redis://10.0.0.2:1", &NodeInfo::default());
         assert_eq!(peers.duplicate_of("redis://10.0.0.1:1"), None);
-        assert_eq!(peers.earlier_name("redis://10.0.0.2:1"), None);
+        assert_eq!(peers.earlier_duplicate_of("redis://10.0.0.2:1"), None);
     }
 
     #[test]
@@ -209,8 +214,8 @@ mod tests {
         for (name, run_id) in [("late", "a"), ("early", "b"), ("late", "b"), ("early", "b")] {
             peers.meet(name, &server(run_id));
         }
-        assert_eq!(peers.earlier_name("late").as_deref(), Some("early"));
-        assert_eq!(peers.earlier_name("early"), None);
+        assert_eq!(peers.earlier_duplicate_of("late").as_deref(), Some("early"));
+        assert_eq!(peers.earlier_duplicate_of("early"), None);
     }
 
     #[test]

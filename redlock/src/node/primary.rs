@@ -18,7 +18,7 @@ pub(crate) const CONFIRMATION: Duration = Duration::from_secs(1);
 pub(crate) const LEAST_DOWN_AFTER: Duration = Duration::from_secs(4);
 
 /// Says why the primary at `address` grants and renews nothing.
-pub(crate) fn cut_off(address: &impl fmt::Display) -> String {
+pub(crate) fn cut_off_message(address: &impl fmt::Display) -> String {
     format!(
         "no majority of the Sentinels confirms the primary {address}, and no replica follows it, \
          so it may be cut off; locks resume when either is back. If the other machines are lost \
@@ -36,12 +36,12 @@ pub(crate) struct Primary {
     pub(crate) age: Option<Duration>,
     /// The Sentinels' `down-after-milliseconds`, if it is less than [`LEAST_DOWN_AFTER`].
     pub(crate) short_down_after: Option<Duration>,
-    pub(crate) standing: watch::Receiver<Standing>,
+    pub(crate) status: watch::Receiver<PrimaryStatus>,
 }
 
 /// What the Sentinels have said since the client connected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct PrimaryStatus {
     /// Responses that arrive until this moment count.
     pub(crate) confirmed_until: Option<Moment>,
     /// When a majority first agreed on the server, if the client has connected without one.
@@ -54,7 +54,7 @@ pub(crate) struct Standing {
     pub(crate) successor: Option<String>,
 }
 
-impl Standing {
+impl PrimaryStatus {
     /// Lets responses count at least until `moment`.
     #[cfg(feature = "sentinel")]
     pub(crate) fn confirm_until(&mut self, moment: Moment) {
@@ -69,31 +69,34 @@ impl Standing {
 impl Primary {
     /// Whether a response counts that arrives now.
     pub(crate) fn is_confirmed(&self, clock: Clock) -> bool {
-        self.standing.borrow().confirms(clock.now())
+        self.status.borrow().confirms(clock.now())
     }
 
     /// Whether the server has neither a majority nor a replica.
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.standing.borrow().is_cut_off
+        self.status.borrow().is_cut_off
     }
 
     /// Returns the error for grants and renewals while the server [is cut off](Self::is_cut_off).
     pub(crate) fn cut_off_error(&self) -> NodeError {
-        let detail = cut_off(&self.addresses.join(" or "));
+        let detail = cut_off_message(&self.addresses.join(" or "));
         NodeError::new(Cause::NotReady, detail).with_kind(FailureKind::CutOff)
     }
 
     /// Waits until a response that has arrived by `arrival` counts, or the server turns out to be
     /// cut off. Returns whether the response counts. Fails if the Sentinels name another server.
-    pub(crate) async fn confirmation(&mut self, arrival: Moment) -> Result<bool, NodeError> {
-        self.wait_for(|it| it.confirms(arrival) || it.is_cut_off)
+    pub(crate) async fn wait_for_confirmation(
+        &mut self,
+        arrival: Moment,
+    ) -> Result<bool, NodeError> {
+        self.wait_for(|status| status.confirms(arrival) || status.is_cut_off)
             .await?;
-        Ok(self.standing.borrow().confirms(arrival))
+        Ok(self.status.borrow().confirms(arrival))
     }
 
     /// Waits until the Sentinels name another server, and returns the error of the connection.
     /// Cancel-safe.
-    pub(crate) async fn replaced(&mut self) -> NodeError {
+    pub(crate) async fn wait_until_replaced(&mut self) -> NodeError {
         loop {
             if let Err(error) = self.wait_for(|_| false).await {
                 return error;
@@ -101,13 +104,16 @@ impl Primary {
         }
     }
 
-    async fn wait_for(&mut self, is_reached: impl Fn(&Standing) -> bool) -> Result<(), NodeError> {
-        let is_over = |standing: &Standing| standing.successor.is_some() || is_reached(standing);
-        let detail = match self.standing.wait_for(is_over).await.as_deref() {
-            Ok(Standing {
+    async fn wait_for(
+        &mut self,
+        is_reached: impl Fn(&PrimaryStatus) -> bool,
+    ) -> Result<(), NodeError> {
+        let is_over = |status: &PrimaryStatus| status.successor.is_some() || is_reached(status);
+        let detail = match self.status.wait_for(is_over).await.as_deref() {
+            Ok(PrimaryStatus {
                 successor: None, ..
             }) => return Ok(()),
-            Ok(Standing {
+            Ok(PrimaryStatus {
                 successor: Some(successor),
                 ..
             }) => format!("the Sentinels now name {successor} as the primary"),

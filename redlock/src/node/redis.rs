@@ -7,10 +7,10 @@ mod dialect;
 mod errors;
 mod floor;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
+mod grace_period;
+#[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod hosts;
 mod introspect;
-#[cfg(any(feature = "cluster", feature = "sentinel"))]
-mod patience;
 mod permissions;
 mod reply;
 mod scan;
@@ -41,10 +41,10 @@ use redis::{Client, Cmd, ConnectionInfo, RedisResult, Value};
 use self::dial::Dialer;
 pub use self::script::script;
 use self::session::RedisSession;
-use self::threads::Threads;
+use self::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
 pub use self::tls_files::TlsFiles;
-use self::url::Kind;
+use self::url::UrlKind;
 pub use self::url::{has_tls, mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
@@ -107,7 +107,7 @@ impl RedisNode {
     ///
     /// Returns [`ConfigError::InvalidUrl`] if the URL is invalid.
     pub fn open(url: &str) -> Result<Self, ConfigError> {
-        Self::by_url(url, Dialer::new())
+        Self::from_url(url, Dialer::new())
     }
 
     /// Creates a node from a `rediss://`, `rediss+cluster://` or `rediss+sentinel://` URL, using a
@@ -145,8 +145,8 @@ impl RedisNode {
             });
         }
         let mut dialer = Dialer::new();
-        dialer.tls = tls::Tls::with(certificates, files)?;
-        Self::by_url(url, dialer)
+        dialer.tls = tls::TlsSettings::from_certificates(certificates, files)?;
+        Self::from_url(url, dialer)
     }
 
     /// Creates a node from a client of the redis crate, for settings that a URL cannot express. The
@@ -154,22 +154,22 @@ impl RedisNode {
     /// own.
     #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
-        Self::at(client.get_connection_info().clone(), Dialer::new())
+        Self::from_connection_info(client.get_connection_info().clone(), Dialer::new())
     }
 
-    fn by_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
-        match Kind::of(url) {
-            Kind::Server => {
+    fn from_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
+        match UrlKind::of(url) {
+            UrlKind::Server => {
                 let url::ServerUrl { info, warning } = url::parse(url)?;
                 let warning = warning.map(|text| Warning::new(WarningKind::Advice, text));
                 let url_warning = warning.map(|warning| Arc::from([warning]));
                 Ok(Self {
                     url_warning,
-                    ..Self::at(info, dialer)
+                    ..Self::from_connection_info(info, dialer)
                 })
             }
             #[cfg(feature = "cluster")]
-            Kind::Cluster => {
+            UrlKind::Cluster => {
                 let url = url::cluster::ClusterUrl::parse(url)?;
                 let name = url.name.clone();
                 let cluster = Arc::new(whole_cluster::Cluster::new(url));
@@ -182,7 +182,7 @@ impl RedisNode {
                 Ok(Self { cluster, ..node })
             }
             #[cfg(feature = "sentinel")]
-            Kind::Sentinel => {
+            UrlKind::Sentinel => {
                 let url = url::sentinel::SentinelUrl::parse(url)?;
                 let (name, dialer) = (url.name.clone(), Arc::new(dialer));
                 let sentinels = Arc::new(sentinel::Sentinels::new(url, Arc::clone(&dialer)));
@@ -195,14 +195,14 @@ impl RedisNode {
                 Ok(Self { sentinels, ..node })
             }
             #[cfg(not(feature = "cluster"))]
-            Kind::Cluster => Err(url::without_feature(url, "cluster")),
+            UrlKind::Cluster => Err(url::missing_feature_error(url, "cluster")),
             #[cfg(not(feature = "sentinel"))]
-            Kind::Sentinel => Err(url::without_feature(url, "sentinel")),
+            UrlKind::Sentinel => Err(url::missing_feature_error(url, "sentinel")),
         }
     }
 
-    fn at(info: ConnectionInfo, dialer: Dialer) -> Self {
-        let name = url::name(info.addr());
+    fn from_connection_info(info: ConnectionInfo, dialer: Dialer) -> Self {
+        let name = url::node_name(info.addr());
         Self::new(name, false, dialer, move |dialer, progress| {
             let info = info.clone();
             async move { RedisSession::open(&dialer, &info, &progress).await }.boxed()
@@ -221,13 +221,13 @@ impl RedisNode {
         R: Future<Output = RedisResult<Client>> + Send + 'static,
     {
         let find = Arc::new(find);
-        let threads = Threads::new();
+        let threads = BlockingThreads::new();
         Self::new(
             name.into(),
             false,
             Dialer::new(),
             move |dialer, progress| {
-                let finding = callers_own(&find, &threads, &progress);
+                let finding = run_factory(&find, &threads, &progress);
                 Box::pin(async move {
                     let client = finding.await?;
                     RedisSession::open(&dialer, client.get_connection_info(), &progress).await
@@ -276,14 +276,14 @@ impl RedisNode {
         C: ConnectionLike + Clone + Send + Sync + 'static,
     {
         let factory = Arc::new(connect);
-        let threads = Threads::new();
+        let threads = BlockingThreads::new();
         Self::new(name.into(), true, Dialer::new(), move |_, progress| {
-            let connecting = callers_own(&factory, &threads, &progress);
+            let connecting = run_factory(&factory, &threads, &progress);
             let routed = |connection: C| {
                 let for_counting = connection.clone();
                 RedisSession::routed(
                     move |command| Box::pin(cluster::send(connection.clone(), command)),
-                    |is_sharded| cluster::count_shards(for_counting, is_sharded),
+                    |is_sharded| cluster::detect_sharding(for_counting, is_sharded),
                 )
             };
             connecting.map_ok(routed).boxed()
@@ -300,7 +300,7 @@ impl RedisNode {
     /// command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
-        let session = self.connection.open_another().await?;
+        let session = self.connection.open_separate().await?;
         session.query(command).await
     }
 
@@ -308,7 +308,7 @@ impl RedisNode {
         name: String,
         is_cluster: bool,
         dialer: impl Into<Arc<Dialer>>,
-        connect: impl Fn(Arc<Dialer>, Progress) -> Connecting + Send + Sync + 'static,
+        connect: impl Fn(Arc<Dialer>, Progress) -> ConnectFuture + Send + Sync + 'static,
     ) -> Self {
         let dialer = dialer.into();
         let shared = Arc::clone(&dialer);
@@ -330,13 +330,13 @@ impl RedisNode {
     }
 }
 
-type Connecting = BoxFuture<'static, Result<RedisSession, NodeError>>;
+type ConnectFuture = BoxFuture<'static, Result<RedisSession, NodeError>>;
 
 /// Runs a function of the caller on one of `threads`, because it may block or wait for a lock of
 /// this crate.
-fn callers_own<F, R, T>(
+fn run_factory<F, R, T>(
     function: &Arc<F>,
-    threads: &Threads,
+    threads: &BlockingThreads,
     progress: &Progress,
 ) -> impl Future<Output = Result<T, NodeError>> + Send + use<F, R, T>
 where
@@ -344,7 +344,7 @@ where
     R: Future<Output = RedisResult<T>> + Send + 'static,
     T: Send + 'static,
 {
-    progress.begin(Step::Factory);
+    progress.start_step(Step::Factory);
     let function = Arc::clone(function);
     let threads = threads.clone();
     async move {
@@ -379,9 +379,14 @@ impl Node for RedisNode {
     fn held_keys(
         &self,
         prefix: &str,
-        patience: Duration,
+        step_timeout: Duration,
     ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
-        scan::held_keys(self.connection.open_another(), prefix.to_owned(), patience).boxed()
+        scan::held_keys(
+            self.connection.open_separate(),
+            prefix.to_owned(),
+            step_timeout,
+        )
+        .boxed()
     }
 
     fn status(&self) -> NodeStatus {

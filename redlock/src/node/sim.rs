@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use self::counters::Counters;
 pub use self::network::SimNetwork;
 pub use self::server::SimCounts;
-use self::server::{Caller, Released, Server, deliver_notices};
+use self::server::{Caller, ReleaseCallback, Server, deliver_notices};
 use self::transport::{SimSession, SimTransport};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
@@ -57,13 +57,13 @@ pub struct SimLink {
 /// The way from one handle to its node.
 enum Route {
     /// The node responds to each request at once.
-    Direct(Box<Mutex<Direct>>),
+    Direct(Box<Mutex<DirectHandle>>),
     /// Requests travel over a simulated network, by the worker that real connections have.
     Network(Connection<SimSession>, SimTransport),
 }
 
 /// What a direct handle knows of its node. The handle of another client has its own.
-struct Direct {
+struct DirectHandle {
     eligibility: Eligibility,
     /// The last start of the node that this handle has seen.
     start: Option<u64>,
@@ -107,7 +107,7 @@ impl SimNode {
     /// Returns the number of keys currently held.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.server.lock().held()
+        self.server.lock().count_held()
     }
 
     /// Returns `true` if no keys are currently held.
@@ -150,7 +150,7 @@ impl SimNode {
     /// Drops all counters and the timer, and sets the floor and the high-water mark.
     #[doc(hidden)]
     pub fn set_floor(&self, floor: FencingToken) {
-        self.server.lock().counters = Counters::above(floor);
+        self.server.lock().counters = Counters::with_floor(floor);
     }
 
     /// Stops the node. Its connections close, and requests fail until you start it again.
@@ -207,31 +207,31 @@ impl SimLink {
 
 impl Route {
     fn direct() -> Self {
-        Self::Direct(Box::new(Mutex::new(Direct {
+        Self::Direct(Box::new(Mutex::new(DirectHandle {
             eligibility: Eligibility::new(Clock::tokio()),
             start: None,
         })))
     }
 }
 
-impl Direct {
+impl DirectHandle {
     /// Notes what the node reports, if it was restarted or its quarantine is over.
     fn refresh(&mut self, name: &str, server: &mut Server) {
         let max_ttl = self.eligibility.max_ttl();
         if self.start != Some(server.starts)
-            || self.eligibility.quarantined() == Some(Duration::ZERO)
+            || self.eligibility.restart_guard_remaining() == Some(Duration::ZERO)
         {
-            let info = server.info(max_ttl, self.eligibility.clients_clock());
+            let info = server.info(max_ttl, self.eligibility.client_clock());
             self.eligibility.update(name, Some(&info));
             self.start = Some(server.starts);
         } else if let Some(max_ttl) = max_ttl {
-            server.tell(max_ttl);
+            server.record_max_ttl(max_ttl);
         }
     }
 
     fn respond(
         &mut self,
-        own: usize,
+        handle_id: usize,
         name: &str,
         server: &mut Server,
         request: &Request,
@@ -244,8 +244,8 @@ impl Direct {
             return Err(rejection);
         }
         let caller = Caller {
-            handle: Some(own),
-            clock: self.eligibility.clients_clock(),
+            handle: Some(handle_id),
+            clock: self.eligibility.client_clock(),
             time: self.eligibility.time_for_mark(),
         };
         server.apply(caller, request)
@@ -279,7 +279,7 @@ impl Clone for SimNode {
 
 impl SimNode {
     /// Returns a number that identifies this handle.
-    fn address(&self) -> usize {
+    fn handle_id(&self) -> usize {
         Arc::as_ptr(&self.route).addr()
     }
 }
@@ -293,14 +293,14 @@ impl Node for SimNode {
         match &*self.route {
             Route::Direct(direct) => {
                 let mut direct = direct.lock();
-                *direct = Direct {
+                *direct = DirectHandle {
                     eligibility: Eligibility::new(Clock::tokio()),
                     start: None,
                 };
                 direct.eligibility.join(peers);
             }
             Route::Network(connection, transport) => {
-                transport.set_clients_clock(peers.clock);
+                transport.set_client_clock(peers.clock);
                 connection.join(peers);
             }
         }
@@ -311,7 +311,7 @@ impl Node for SimNode {
             Route::Direct(direct) => {
                 let mut direct = direct.lock();
                 let response = direct.respond(
-                    self.address(),
+                    self.handle_id(),
                     &self.name,
                     &mut self.server.lock(),
                     &request,
@@ -328,13 +328,13 @@ impl Node for SimNode {
         if let Route::Network(connection, _) = &*self.route {
             return connection.subscribe(keys, subscriber);
         }
-        let (own, released) = (self.address(), Arc::clone(&subscriber));
-        let released: Released = Arc::new(move |_, value| released(Some(value.as_bytes())));
+        let (handle_id, released) = (self.handle_id(), Arc::clone(&subscriber));
+        let released: ReleaseCallback = Arc::new(move |_, value| released(Some(value.as_bytes())));
         self.server
             .lock()
-            .subscribe(own, Arc::clone(keys), Arc::clone(&released));
+            .subscribe(handle_id, Arc::clone(keys), Arc::clone(&released));
         subscriber(None);
-        Box::new(Unsubscribe {
+        Box::new(UnsubscribeOnDrop {
             server: Arc::clone(&self.server),
             released,
         })
@@ -344,7 +344,7 @@ impl Node for SimNode {
     fn held_keys(
         &self,
         prefix: &str,
-        _patience: Duration,
+        _step_timeout: Duration,
     ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
         let mut server = self.server.lock();
         let keys = if server.up {
@@ -363,10 +363,10 @@ impl Node for SimNode {
                 if direct.start.is_some() && server.up {
                     direct.refresh(&self.name, &mut server);
                 }
-                let ineligible = direct.eligibility.ineligible(&self.name);
+                let ineligible = direct.eligibility.ineligibility(&self.name);
                 NodeStatus {
                     publishes: true,
-                    ..NodeStatus::of(ineligible.as_ref())
+                    ..NodeStatus::from_rejection(ineligible.as_ref())
                 }
             }
             Route::Network(connection, _) => connection.status(),
@@ -379,13 +379,13 @@ impl Node for SimNode {
 }
 
 /// Ends a subscription when it is dropped.
-struct Unsubscribe {
+struct UnsubscribeOnDrop {
     server: Arc<Mutex<Server>>,
-    released: Released,
+    released: ReleaseCallback,
 }
 
-impl Drop for Unsubscribe {
+impl Drop for UnsubscribeOnDrop {
     fn drop(&mut self) {
-        self.server.lock().end(&self.released);
+        self.server.lock().end_subscription(&self.released);
     }
 }

@@ -16,10 +16,10 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::{Claim, owner_value};
 
 const TTL: Duration = Duration::from_secs(30);
-const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A token far ahead of the time of day. A smaller one may be below the floor of a server that
 /// other clients use.
-const AHEAD: FencingToken = FencingToken::new(1 << 52).unwrap();
+const FUTURE_TOKEN: FencingToken = FencingToken::new(1 << 52).unwrap();
 
 /// Checks every rule of the [`Node`] contract that can be observed from a single process.
 ///
@@ -35,26 +35,26 @@ const AHEAD: FencingToken = FencingToken::new(1 << 52).unwrap();
 /// # }
 /// ```
 pub async fn conformance(node: impl Node) {
-    let bench = Bench {
+    let suite = Suite {
         node: Box::new(node),
     };
-    bench.grants_only_what_is_free().await;
-    bench.takes_several_keys_or_none().await;
-    bench.extends_only_what_is_held().await;
-    bench.never_shortens().await;
-    bench.releases_only_its_own().await;
-    bench.keeps_released_keys_for_a_time().await;
-    bench.tells_who_holds().await;
-    bench.grants_ever_larger_tokens().await;
-    bench.records_tokens_only_for_holders().await;
-    bench.gives_back_only_what_is_free().await;
-    bench.tells_what_it_is().await;
-    bench.keeps_the_order_of_requests().await;
-    bench.applies_abandoned_requests().await;
-    bench.lets_keys_expire().await;
-    bench.shares_among_readers_only().await;
-    bench.ends_readers_one_by_one().await;
-    bench.lets_waiting_writers_go_first().await;
+    suite.grants_only_what_is_free().await;
+    suite.takes_several_keys_or_none().await;
+    suite.extends_only_what_is_held().await;
+    suite.never_shortens().await;
+    suite.releases_only_its_own().await;
+    suite.keeps_released_keys_for_a_time().await;
+    suite.tells_who_holds().await;
+    suite.grants_ever_larger_tokens().await;
+    suite.records_tokens_only_for_holders().await;
+    suite.gives_back_only_what_is_free().await;
+    suite.tells_what_it_is().await;
+    suite.keeps_the_order_of_requests().await;
+    suite.applies_abandoned_requests().await;
+    suite.lets_keys_expire().await;
+    suite.shares_among_readers_only().await;
+    suite.ends_readers_one_by_one().await;
+    suite.lets_waiting_writers_go_first().await;
 }
 
 /// Sends a request immediately, and returns a future that waits for the response. This is meant for
@@ -85,15 +85,15 @@ pub fn ask<N: Node + ?Sized>(
 }
 
 /// The token that is larger by `by`.
-fn above(token: FencingToken, by: u64) -> FencingToken {
+fn token_above(token: FencingToken, by: u64) -> FencingToken {
     token.above(by).unwrap_or(token)
 }
 
-struct Bench {
+struct Suite {
     node: Box<dyn Node>,
 }
 
-fn keys(names: &[&str]) -> Arc<[String]> {
+fn fresh_keys(names: &[&str]) -> Arc<[String]> {
     let fresh = owner_value("suite", rand::random());
     names.iter().map(|name| format!("{fresh}:{name}")).collect()
 }
@@ -141,17 +141,17 @@ fn assert_held(reply: &Result<Reply, NodeError>, rule: &str) {
     }
 }
 
-impl Bench {
+impl Suite {
     async fn ask(&self, request: Request) -> Result<Reply, NodeError> {
-        Self::in_time(ask(&*self.node, request)).await
+        Self::with_timeout(ask(&*self.node, request)).await
     }
 
-    async fn in_time(
+    async fn with_timeout(
         response: impl Future<Output = Result<Reply, NodeError>>,
     ) -> Result<Reply, NodeError> {
-        match tokio::time::timeout(RESPONSE_LIMIT, response).await {
+        match tokio::time::timeout(RESPONSE_TIMEOUT, response).await {
             Ok(response) => response,
-            Err(_) => panic!("no response within {RESPONSE_LIMIT:?}"),
+            Err(_) => panic!("no response within {RESPONSE_TIMEOUT:?}"),
         }
     }
 
@@ -159,7 +159,7 @@ impl Bench {
         assert_eq!(self.ask(request).await, Ok(reply), "{rule}");
     }
 
-    async fn granted(&self, claim: &Arc<Claim>, ttl: Duration, rule: &str) -> FencingToken {
+    async fn expect_granted(&self, claim: &Arc<Claim>, ttl: Duration, rule: &str) -> FencingToken {
         match self.ask(acquire(claim, ttl)).await {
             Ok(Reply::Granted { token }) => token,
             other => panic!("{rule}: {other:?}"),
@@ -167,7 +167,7 @@ impl Bench {
     }
 
     /// Checks that free keys are granted with `token` if `proposal` is proposed.
-    async fn grants(
+    async fn expect_token(
         &self,
         keys: &Arc<[String]>,
         proposal: FencingToken,
@@ -191,9 +191,10 @@ impl Bench {
     }
 
     async fn grants_only_what_is_free(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (first, second) = (claim(&keys), claim(&keys));
-        self.granted(&first, TTL, "a free key is granted").await;
+        self.expect_granted(&first, TTL, "a free key is granted")
+            .await;
         let again = self.ask(acquire(&second, TTL)).await;
         assert_held(
             &again,
@@ -205,7 +206,8 @@ impl Bench {
             "the holder releases",
         )
         .await;
-        self.granted(&second, TTL, "a released key is free").await;
+        self.expect_granted(&second, TTL, "a released key is free")
+            .await;
         self.expect(
             release(&second),
             Reply::Released { listeners: 0 },
@@ -215,10 +217,11 @@ impl Bench {
     }
 
     async fn takes_several_keys_or_none(&self) {
-        let all = keys(&["a", "b", "c"]);
+        let all = fresh_keys(&["a", "b", "c"]);
         let middle: Arc<[String]> = Arc::from([all[1].clone()]);
         let (holder, wanting) = (claim(&middle), claim(&all));
-        self.granted(&holder, TTL, "a free key is granted").await;
+        self.expect_granted(&holder, TTL, "a free key is granted")
+            .await;
         let rejected = self.ask(acquire(&wanting, TTL)).await;
         assert_held(&rejected, "several keys with one held are rejected");
         let states = self
@@ -245,7 +248,7 @@ impl Bench {
             "the holder releases",
         )
         .await;
-        self.granted(&wanting, TTL, "all free keys are granted")
+        self.expect_granted(&wanting, TTL, "all free keys are granted")
             .await;
         self.expect(
             extend(&wanting, TTL),
@@ -262,7 +265,7 @@ impl Bench {
     }
 
     async fn extends_only_what_is_held(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
         self.expect(
             extend(&holder, TTL),
@@ -270,7 +273,7 @@ impl Bench {
             "a free key is not extended",
         )
         .await;
-        self.granted(&holder, TTL, "an extend does not create a missing key")
+        self.expect_granted(&holder, TTL, "an extend does not create a missing key")
             .await;
         self.expect(
             extend(&other, TTL),
@@ -293,9 +296,10 @@ impl Bench {
     }
 
     async fn never_shortens(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let holder = claim(&keys);
-        self.granted(&holder, TTL, "a free key is granted").await;
+        self.expect_granted(&holder, TTL, "a free key is granted")
+            .await;
         let short = Duration::from_secs(1);
         self.expect(
             extend(&holder, short),
@@ -303,7 +307,7 @@ impl Bench {
             "a held key is extended",
         )
         .await;
-        let Some(left) = self.remaining(&keys).await else {
+        let Some(left) = self.remaining_ttl(&keys).await else {
             panic!("the key is held")
         };
         assert!(left > short, "an extend never shortens: {left:?}");
@@ -316,7 +320,7 @@ impl Bench {
     }
 
     async fn releases_only_its_own(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
         self.expect(
             release(&holder),
@@ -324,7 +328,8 @@ impl Bench {
             "a free key is not released",
         )
         .await;
-        self.granted(&holder, TTL, "a free key is granted").await;
+        self.expect_granted(&holder, TTL, "a free key is granted")
+            .await;
         self.expect(
             release(&other),
             Reply::NotHeld,
@@ -352,7 +357,7 @@ impl Bench {
     }
 
     async fn keeps_released_keys_for_a_time(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
         let keep = |claim, keep| Request::Release {
             claim: Arc::clone(claim),
@@ -360,7 +365,8 @@ impl Bench {
             keep,
             ttl: TTL,
         };
-        self.granted(&holder, TTL, "a free key is granted").await;
+        self.expect_granted(&holder, TTL, "a free key is granted")
+            .await;
         self.expect(
             keep(&other, TTL / 3),
             Reply::NotHeld,
@@ -374,7 +380,7 @@ impl Bench {
                 "the holder releases",
             )
             .await;
-            let left = self.remaining(&keys).await;
+            let left = self.remaining_ttl(&keys).await;
             assert!(
                 left.is_some_and(|left| left <= TTL / 3),
                 "a kept key expires after the shortest requested time: {left:?}"
@@ -393,7 +399,7 @@ impl Bench {
     }
 
     async fn tells_who_holds(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let holder = claim(&keys);
         let inspect = || Request::Inspect {
             keys: Arc::clone(&keys),
@@ -401,7 +407,7 @@ impl Bench {
         let free = Reply::Keys(vec![KeyState::Free]);
         self.expect(inspect(), free.clone(), "a free key is free")
             .await;
-        self.granted(&holder, TTL, "inspecting does not acquire")
+        self.expect_granted(&holder, TTL, "inspecting does not acquire")
             .await;
         match self.ask(inspect()).await {
             Ok(Reply::Keys(states)) => match states.as_slice() {
@@ -435,27 +441,34 @@ impl Bench {
     }
 
     async fn grants_ever_larger_tokens(&self) {
-        let (one, both) = (keys(&["a"]), keys(&["b", "c"]));
-        let low = keys(&["d"]);
+        let (one, both) = (fresh_keys(&["a"]), fresh_keys(&["b", "c"]));
+        let low = fresh_keys(&["d"]);
         let both: Arc<[String]> = [&one[..], &both[..]].concat().into();
         // Propose numbers with fewer and with more digits than the counter has. A node that
         // compares them as text gets the order wrong.
-        let shorter = above(FencingToken::ZERO, 999);
-        self.grants(&one, AHEAD, AHEAD, "a new counter starts at the proposal")
-            .await;
-        for token in [above(AHEAD, 1), above(AHEAD, 2)] {
-            self.grants(
+        let shorter = token_above(FencingToken::ZERO, 999);
+        self.expect_token(
+            &one,
+            FUTURE_TOKEN,
+            FUTURE_TOKEN,
+            "a new counter starts at the proposal",
+        )
+        .await;
+        for token in [token_above(FUTURE_TOKEN, 1), token_above(FUTURE_TOKEN, 2)] {
+            self.expect_token(
                 &one,
-                AHEAD,
+                FUTURE_TOKEN,
                 token,
                 "a repeated proposal gets the next token",
             )
             .await;
         }
         let rule = "a smaller proposal gets the next token";
-        self.grants(&one, shorter, above(AHEAD, 3), rule).await;
+        self.expect_token(&one, shorter, token_above(FUTURE_TOKEN, 3), rule)
+            .await;
         let (holder, rule) = (claim(&low), "the holder records its token");
-        self.granted(&holder, TTL, "a free key is granted").await;
+        self.expect_granted(&holder, TTL, "a free key is granted")
+            .await;
         let raise = Request::Raise {
             claim: Arc::clone(&holder),
             token: shorter,
@@ -464,17 +477,19 @@ impl Bench {
         let released = Reply::Released { listeners: 0 };
         self.expect(release(&holder), released, "the holder releases")
             .await;
-        let mut last = above(AHEAD, 10_000);
+        let mut last = token_above(FUTURE_TOKEN, 10_000);
         for keys in [&low, &one] {
-            self.grants(keys, last, last, "a larger proposal is granted")
+            self.expect_token(keys, last, last, "a larger proposal is granted")
                 .await;
         }
         for keys in [&one, &both, &one, &both] {
             let claim = claim(keys);
-            let token = self.granted(&claim, TTL, "a free key is granted").await;
+            let token = self
+                .expect_granted(&claim, TTL, "a free key is granted")
+                .await;
             assert_eq!(
                 token,
-                above(last, 1),
+                token_above(last, 1),
                 "one token above all counters of the claim"
             );
             self.expect(
@@ -488,10 +503,15 @@ impl Bench {
     }
 
     async fn records_tokens_only_for_holders(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
-        let token = self.granted(&holder, TTL, "a free key is granted").await;
-        let (high, higher) = (above(AHEAD, 100), above(AHEAD, 200));
+        let token = self
+            .expect_granted(&holder, TTL, "a free key is granted")
+            .await;
+        let (high, higher) = (
+            token_above(FUTURE_TOKEN, 100),
+            token_above(FUTURE_TOKEN, 200),
+        );
         let raise = |claim: &Arc<Claim>, token| Request::Raise {
             claim: Arc::clone(claim),
             token,
@@ -526,10 +546,12 @@ impl Bench {
             "a former holder records nothing",
         )
         .await;
-        let next = self.granted(&other, TTL, "a free key is granted").await;
+        let next = self
+            .expect_granted(&other, TTL, "a free key is granted")
+            .await;
         assert_eq!(
             next,
-            above(high, 1),
+            token_above(high, 1),
             "a recorded token is never granted again"
         );
         self.expect(
@@ -541,16 +563,17 @@ impl Bench {
     }
 
     async fn gives_back_only_what_is_free(&self) {
-        let keys = keys(&["a", "b"]);
+        let keys = fresh_keys(&["a", "b"]);
         let second: Arc<[String]> = Arc::from([keys[1].clone()]);
         let (healed, other) = (claim(&keys), claim(&second));
-        let token = above(AHEAD, 5_000);
+        let token = token_above(FUTURE_TOKEN, 5_000);
         let heal = Request::Heal {
             claim: Arc::clone(&healed),
             ttl: TTL,
             token,
         };
-        self.granted(&other, TTL, "a free key is granted").await;
+        self.expect_granted(&other, TTL, "a free key is granted")
+            .await;
         self.expect(
             heal.clone(),
             Reply::NotHeld,
@@ -581,8 +604,14 @@ impl Bench {
             "the holder releases",
         )
         .await;
-        let next = self.granted(&other, TTL, "a free key is granted").await;
-        assert_eq!(next, above(token, 1), "a heal records the lease's token");
+        let next = self
+            .expect_granted(&other, TTL, "a free key is granted")
+            .await;
+        assert_eq!(
+            next,
+            token_above(token, 1),
+            "a heal records the lease's token"
+        );
         self.expect(
             release(&other),
             Reply::Released { listeners: 0 },
@@ -608,17 +637,17 @@ impl Bench {
 
     /// Requests sent without waiting take effect in the order sent.
     async fn keeps_the_order_of_requests(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         for _ in 0..100 {
             let claim = claim(&keys);
             let granted = ask(&*self.node, acquire(&claim, TTL));
             let released = ask(&*self.node, release(&claim));
-            let granted = Self::in_time(granted).await;
+            let granted = Self::with_timeout(granted).await;
             assert!(
                 matches!(granted, Ok(Reply::Granted { .. })),
                 "requests keep their order: {granted:?}"
             );
-            let released = Self::in_time(released).await;
+            let released = Self::with_timeout(released).await;
             assert_eq!(
                 released,
                 Ok(Reply::Released { listeners: 0 }),
@@ -629,7 +658,7 @@ impl Bench {
 
     /// A dropped future takes back neither its request nor the release behind it.
     async fn applies_abandoned_requests(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let kept = claim(&keys);
         drop(ask(&*self.node, acquire(&kept, TTL)));
         self.expect(
@@ -648,13 +677,17 @@ impl Bench {
     }
 
     async fn lets_keys_expire(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (first, second) = (claim(&keys), claim(&keys));
         let ttl = Duration::from_millis(40);
         let start = Instant::now();
-        self.granted(&first, ttl, "a free key is granted").await;
-        while self.remaining(&keys).await.is_some() {
-            assert!(start.elapsed() < RESPONSE_LIMIT, "a key ends with its ttl");
+        self.expect_granted(&first, ttl, "a free key is granted")
+            .await;
+        while self.remaining_ttl(&keys).await.is_some() {
+            assert!(
+                start.elapsed() < RESPONSE_TIMEOUT,
+                "a key ends with its ttl"
+            );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         self.expect(
@@ -663,7 +696,8 @@ impl Bench {
             "an expired key is not revived",
         )
         .await;
-        self.granted(&second, TTL, "an expired key is free").await;
+        self.expect_granted(&second, TTL, "an expired key is free")
+            .await;
         self.expect(
             release(&first),
             Reply::NotHeld,
@@ -678,7 +712,7 @@ impl Bench {
         .await;
     }
 
-    async fn remaining(&self, keys: &Arc<[String]>) -> Option<Duration> {
+    async fn remaining_ttl(&self, keys: &Arc<[String]>) -> Option<Duration> {
         match self
             .ask(Request::Inspect {
                 keys: Arc::clone(keys),

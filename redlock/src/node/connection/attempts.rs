@@ -10,23 +10,23 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::spares::Spares;
-use super::transport::Connected;
+use super::transport::ReadyConnection;
 use super::{Progress, Session, Transport};
 use crate::error::{Cause, NodeError};
 
 /// After this time, or the node timeout if that is longer, an attempt to connect counts as failed.
-pub(super) const CONNECT: Duration = Duration::from_secs(2);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the attempt continues that has exceeded its limit.
-const SLOWEST: Duration = Duration::from_secs(60);
+const SLOW_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The attempts to connect to one node.
-pub(super) struct Attempts<S> {
+pub(super) struct ConnectAttempts<S> {
     transport: Arc<Transport<S>>,
     /// At most one attempt that has exceeded its limit. It yields nothing if it fails.
-    slow: JoinSet<Option<Connected<S>>>,
+    slow: JoinSet<Option<ReadyConnection<S>>>,
 }
 
-impl<S: Session + 'static> Attempts<S> {
+impl<S: Session + 'static> ConnectAttempts<S> {
     pub(super) fn new(transport: Arc<Transport<S>>) -> Self {
         Self {
             transport,
@@ -42,7 +42,7 @@ impl<S: Session + 'static> Attempts<S> {
         spares: &mut Spares<S>,
         limit: Duration,
         max_ttl: Option<Duration>,
-    ) -> Result<Connected<S>, NodeError> {
+    ) -> Result<ReadyConnection<S>, NodeError> {
         let progress = Progress::new();
         let transport = Arc::clone(&self.transport);
         let mut attempt = Box::pin(transport.open(progress.clone(), max_ttl));
@@ -52,19 +52,23 @@ impl<S: Session + 'static> Attempts<S> {
             Some(Ok(Some(connected))) = self.slow.join_next() => return Ok(connected),
             in_time = timeout(limit, &mut attempt) => in_time,
         };
-        let Ok(outcome) = in_time else {
+        let Ok(result) = in_time else {
             if self.slow.is_empty() {
-                let continued = async move { timeout(SLOWEST, attempt).await.ok()?.ok() };
+                let continued =
+                    async move { timeout(SLOW_ATTEMPT_TIMEOUT, attempt).await.ok()?.ok() };
                 self.slow.spawn(continued);
             }
-            let detail = format!("no connection within {limit:?}: {}", progress.slowest());
+            let detail = format!(
+                "no connection within {limit:?}: {}",
+                progress.describe_slowest()
+            );
             return Err(NodeError::unsent(Cause::Timeout, detail));
         };
-        if outcome.is_ok() {
+        if result.is_ok() {
             // This attempt has connected, so an earlier attempt that still runs in `slow` is no
             // longer needed. Dropping its `JoinSet` aborts it.
             self.slow = JoinSet::new();
         }
-        outcome
+        result
     }
 }

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use crate::node::Request;
 
 /// Most requests that wait for a response of one node. A hung node must not exhaust the memory.
-const REQUESTS: usize = 16 * 1024;
+const MAX_REQUESTS: usize = 16 * 1024;
 /// Most renewals in addition. Leases must not be lost because many callers ask for new ones.
-const RENEWALS: usize = 8 * 1024;
+const MAX_RENEWALS: usize = 8 * 1024;
 /// Most rejected releases that are sent again. Beyond this limit, keys expire with their ttl.
-const POSTPONED: usize = 16 * 1024;
+const MAX_POSTPONED_RELEASES: usize = 16 * 1024;
 
 /// The requests of one node that have no response yet.
 pub(super) struct Backlog {
@@ -25,7 +25,7 @@ pub(super) struct Backlog {
 /// A bounded number of requests of one kind.
 pub(super) struct Slots {
     taken: Arc<AtomicUsize>,
-    pub(super) most: usize,
+    pub(super) capacity: usize,
 }
 
 /// Counts a request until it is dropped. An atomic counter is cheaper than a semaphore, which locks
@@ -35,10 +35,10 @@ pub(super) struct Slot(Arc<AtomicUsize>);
 impl Backlog {
     pub(super) fn new() -> Self {
         Self {
-            requests: Slots::new(REQUESTS),
-            renewals: Slots::new(RENEWALS),
+            requests: Slots::new(MAX_REQUESTS),
+            renewals: Slots::new(MAX_RENEWALS),
             releases: Slots::new(usize::MAX),
-            postponed: Slots::new(POSTPONED),
+            postponed: Slots::new(MAX_POSTPONED_RELEASES),
         }
     }
 
@@ -62,14 +62,14 @@ impl Backlog {
 }
 
 impl Slots {
-    fn new(most: usize) -> Self {
+    fn new(capacity: usize) -> Self {
         let taken = Arc::default();
-        Self { taken, most }
+        Self { taken, capacity }
     }
 
     /// Takes a slot. `None` if all are taken.
     pub(super) fn take(&self) -> Option<Slot> {
-        let one_more = |taken| (taken < self.most).then(|| taken + 1);
+        let one_more = |taken| (taken < self.capacity).then(|| taken + 1);
         self.taken
             .fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more)
             .ok()?;

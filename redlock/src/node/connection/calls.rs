@@ -13,7 +13,7 @@ use super::{Call, CallError, Pending};
 use crate::error::{Cause, NodeError};
 
 /// A call that was sent.
-pub(super) struct OpenCall {
+pub(super) struct InFlightCall {
     pub(super) requests: Vec<Pending>,
     pub(super) sent_at: Instant,
     /// The lane of a call to a cluster.
@@ -22,36 +22,36 @@ pub(super) struct OpenCall {
 }
 
 /// The response to a call, with the number of the call.
-type Numbered<A> = (u64, Result<A, CallError>);
+type NumberedResponse<A> = (u64, Result<A, CallError>);
 
 /// The open calls. A server responds in the order of the calls, and a cluster in any order.
-pub(super) struct Calls<A> {
+pub(super) struct InFlightCalls<A> {
     /// By number, so the oldest call is first.
-    open: BTreeMap<u64, OpenCall>,
+    open: BTreeMap<u64, InFlightCall>,
     last_number: u64,
-    responses: Responses<A>,
+    responses: ResponseQueue<A>,
 }
 
-enum Responses<A> {
+enum ResponseQueue<A> {
     InOrder(FuturesOrdered<Call<A>>),
     AnyOrder {
-        responses: FuturesUnordered<BoxFuture<'static, Numbered<A>>>,
+        responses: FuturesUnordered<BoxFuture<'static, NumberedResponse<A>>>,
         limit: Duration,
     },
 }
 
-impl<A: Send + 'static> Calls<A> {
+impl<A: Send + 'static> InFlightCalls<A> {
     pub(super) fn in_order() -> Self {
-        Self::new(Responses::InOrder(FuturesOrdered::new()))
+        Self::new(ResponseQueue::InOrder(FuturesOrdered::new()))
     }
 
     /// Returns calls that do not wait for each other. Each one fails by itself after `limit`.
     pub(super) fn in_any_order(limit: Duration) -> Self {
         let responses = FuturesUnordered::new();
-        Self::new(Responses::AnyOrder { responses, limit })
+        Self::new(ResponseQueue::AnyOrder { responses, limit })
     }
 
-    fn new(responses: Responses<A>) -> Self {
+    fn new(responses: ResponseQueue<A>) -> Self {
         Self {
             open: BTreeMap::new(),
             last_number: 0,
@@ -67,24 +67,24 @@ impl<A: Send + 'static> Calls<A> {
         self.open.is_empty()
     }
 
-    pub(super) fn oldest_first(&self) -> impl Iterator<Item = &OpenCall> {
+    pub(super) fn oldest_first(&self) -> impl Iterator<Item = &InFlightCall> {
         self.open.values()
     }
 
     pub(super) fn add(&mut self, requests: Vec<Pending>, lane: Option<Lane>, call: Call<A>) {
         self.last_number += 1;
         let number = self.last_number;
-        let open = OpenCall {
+        let sent = InFlightCall {
             requests,
             sent_at: Instant::now(),
             lane,
             number,
         };
-        self.open.insert(number, open);
+        self.open.insert(number, sent);
         match &mut self.responses {
-            Responses::InOrder(responses) => responses.push_back(started(call)),
-            Responses::AnyOrder { responses, limit } => {
-                let responding = within(*limit, call);
+            ResponseQueue::InOrder(responses) => responses.push_back(poll_once(call)),
+            ResponseQueue::AnyOrder { responses, limit } => {
+                let responding = with_timeout(*limit, call);
                 responses.push(Box::pin(async move { (number, responding.await) }));
             }
         }
@@ -92,13 +92,13 @@ impl<A: Send + 'static> Calls<A> {
 
     /// Waits for the next response, and returns it with its call. `None` if no call is open.
     /// Cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<(OpenCall, Result<A, CallError>)> {
+    pub(super) async fn next(&mut self) -> Option<(InFlightCall, Result<A, CallError>)> {
         match &mut self.responses {
-            Responses::InOrder(responses) => {
+            ResponseQueue::InOrder(responses) => {
                 let response = responses.next().await?;
                 Some((self.take_oldest()?, response))
             }
-            Responses::AnyOrder { responses, .. } => {
+            ResponseQueue::AnyOrder { responses, .. } => {
                 let (number, response) = responses.next().await?;
                 Some((self.open.remove(&number)?, response))
             }
@@ -106,17 +106,17 @@ impl<A: Send + 'static> Calls<A> {
     }
 
     /// Keeps a call whose response is not handled, for [`into_requests`](Self::into_requests).
-    pub(super) fn put_back(&mut self, call: OpenCall) {
+    pub(super) fn put_back(&mut self, call: InFlightCall) {
         self.open.insert(call.number, call);
     }
 
     /// Takes the call that was [put back](Self::put_back), on a server that responds in order.
-    pub(super) fn take_back(&mut self) -> Result<OpenCall, NodeError> {
+    pub(super) fn take_back(&mut self) -> Result<InFlightCall, NodeError> {
         let lost = || NodeError::new(Cause::Protocol, "the client lost track of a call in flight");
         self.take_oldest().ok_or_else(lost)
     }
 
-    fn take_oldest(&mut self) -> Option<OpenCall> {
+    fn take_oldest(&mut self) -> Option<InFlightCall> {
         Some(self.open.first_entry()?.remove())
     }
 
@@ -127,14 +127,14 @@ impl<A: Send + 'static> Calls<A> {
 }
 
 /// Polls `call` once, which sends it without waiting for the next poll of all open calls.
-fn started<A: Send + 'static>(mut call: Call<A>) -> Call<A> {
+fn poll_once<A: Send + 'static>(mut call: Call<A>) -> Call<A> {
     match (&mut call).now_or_never() {
         Some(response) => Box::pin(std::future::ready(response)),
         None => call,
     }
 }
 
-async fn within<A>(limit: Duration, call: Call<A>) -> Result<A, CallError> {
+async fn with_timeout<A>(limit: Duration, call: Call<A>) -> Result<A, CallError> {
     timeout(limit, call).await.unwrap_or_else(|_| {
         let detail = format!("no response from the shard for {limit:?}");
         Err(CallError::Silent(NodeError::new(Cause::Timeout, detail)))

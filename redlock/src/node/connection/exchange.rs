@@ -10,35 +10,37 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::attempts::CONNECT;
-use super::calls::{Calls, OpenCall};
+use super::attempts::CONNECT_TIMEOUT;
+use super::calls::{InFlightCall, InFlightCalls};
 use super::inbox::Inbox;
 use super::lanes::{Lane, Lanes};
 use super::postponed::Postponed;
 use super::replay::Replay;
-use super::{Call, Notice, Pending, Session, State};
+use super::{Call, Notice, Pending, Session, SharedState};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::primary::Primary;
 use crate::node::{LongCounters, Request};
 
-/// How often `INFO` is sent. After this time without a response, or the node timeout if that is
-/// longer, a connection with open calls is given up. A connection to a cluster is kept, because its
-/// other shards may work.
-const SILENCE: Duration = Duration::from_secs(5);
-/// The same at the end of a quarantine: the node votes after one more `INFO`.
-const END_OF_QUARANTINE: Duration = Duration::from_millis(250);
+/// How long a connection with calls in flight may stay silent before it is closed, unless the node
+/// timeout is longer. A connection to a cluster stays open, because its other shards may work.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often `INFO` is sent.
+const INFO_INTERVAL: Duration = Duration::from_secs(5);
+/// The shortest time between two `INFO` requests. They are sent sooner at the end of the restart
+/// guard, because the node needs one more `INFO` before it can vote.
+const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
 
 /// One open connection.
 pub(super) struct Exchange<'a, S: Session> {
     session: S,
-    state: &'a State,
+    state: &'a SharedState,
     inbox: &'a mut Inbox,
-    open: Calls<S::RawResponse>,
+    in_flight: InFlightCalls<S::RawResponse>,
     /// On a cluster: the requests that wait for an open call with the same key.
     lanes: Lanes,
     /// On a cluster: the lane whose next response ends the stall.
-    watched: Option<Lane>,
+    watched_lane: Option<Lane>,
     /// When the last response came, or the first call after a silence was sent.
     last_response: Instant,
     /// The shortest time that the node has needed for a response. It is not late before that.
@@ -57,24 +59,24 @@ pub(super) struct Exchange<'a, S: Session> {
 }
 
 impl<'a, S: Session + 'static> Exchange<'a, S> {
-    pub(super) fn new(session: S, state: &'a State, inbox: &'a mut Inbox) -> Self {
+    pub(super) fn new(session: S, state: &'a SharedState, inbox: &'a mut Inbox) -> Self {
         let now = Instant::now();
-        let open = if state.is_cluster {
-            Calls::in_any_order(state.at_least_node_timeout(cluster::CALL_LIMIT))
+        let in_flight = if state.is_cluster {
+            InFlightCalls::in_any_order(state.at_least_node_timeout(cluster::CALL_TIMEOUT))
         } else {
-            Calls::in_order()
+            InFlightCalls::in_order()
         };
         Self {
             primary: session.primary(),
             session,
             state,
             inbox,
-            open,
+            in_flight,
             lanes: Lanes::default(),
-            watched: None,
+            watched_lane: None,
             last_response: now,
             round_trip: None,
-            next_info: now + until_info(state),
+            next_info: now + time_until_info(state),
             replay: Replay::default(),
             postponed: Postponed::new(),
             floor_rechecked_at: None,
@@ -89,11 +91,11 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// request.
     pub(super) async fn run(&mut self) -> Result<(), NodeError> {
         let mut check = pin!(sleep_until(self.next_info));
-        self.subscribe();
+        self.sync_subscriptions();
         loop {
-            if self.open.is_empty() {
+            if self.in_flight.is_empty() {
                 if self.replay.is_due() {
-                    self.load().await?;
+                    self.reload_script().await?;
                 }
                 if self.inbox.is_done() && self.postponed.is_empty() {
                     return Ok(());
@@ -102,24 +104,24 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             let has_room = self.has_room();
             tokio::select! {
                 biased;
-                Some((call, response)) = self.open.next() => {
+                Some((call, response)) = self.in_flight.next() => {
                     let call = self.keep_server_busy(call).await?;
-                    let confirmed = self.confirmed(call, response).await;
+                    let confirmed = self.await_confirmation(call, response).await;
                     let (call, response) = confirmed.inspect_err(|_| self.session.discard_undelivered())?;
                     self.handle_response(call, response)?;
                 }
-                error = sentinels::replaced(&mut self.primary), if self.primary.is_some() => {
+                error = sentinels::wait_until_replaced(&mut self.primary), if self.primary.is_some() => {
                     self.session.discard_undelivered();
                     return Err(error);
                 }
-                notice = self.session.notice() => self.notified(&notice?),
-                () = &mut check => check.as_mut().reset(self.check()?),
-                releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.retry(releases),
-                () = self.state.resubscribe.notified() => self.subscribe(),
+                notice = self.session.next_notice() => self.notify_subscribers(&notice?),
+                () = &mut check => check.as_mut().reset(self.run_periodic_checks()?),
+                releases = self.postponed.wait_until_due(), if !self.postponed.is_empty() => self.inbox.retry(releases),
+                () = self.state.resubscribe.notified() => self.sync_subscriptions(),
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
                     self.early_calls = 0;
-                    let first = self.gather(pending).await;
-                    self.send(first);
+                    let first = self.yield_for_batch(pending).await;
+                    self.send_batch(first);
                 }
             }
         }
@@ -128,13 +130,13 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Whether another call may be sent now.
     fn has_room(&self) -> bool {
         !self.replay.is_due()
-            && self.open.len() < self.session.limits().calls
+            && self.in_flight.len() < self.session.limits().calls
             && !self.server_has_enough_work()
     }
 
     /// Gives up a connection that is silent although the node responds on another one. Returns the
     /// error of a connection that was closed, so that open requests are sent again.
-    pub(super) fn give_up(&mut self) -> NodeError {
+    pub(super) fn abandon(&mut self) -> NodeError {
         self.session.discard_undelivered();
         NodeError::new(Cause::Refused, "the connection has stopped responding")
     }
@@ -143,15 +145,15 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     pub(super) fn into_requests(mut self) -> Vec<Pending> {
         let mut requests = self.postponed.into_requests();
         requests.extend(self.replay.finish());
-        requests.extend(self.open.into_requests());
+        requests.extend(self.in_flight.into_requests());
         requests.extend(self.lanes.into_requests());
         requests
     }
 
     /// Gives up a silent connection, and sends `INFO` when it is due. Returns when to check again.
-    fn check(&mut self) -> Result<Instant, NodeError> {
+    fn run_periodic_checks(&mut self) -> Result<Instant, NodeError> {
         let now = Instant::now();
-        let silence = self.state.at_least_node_timeout(SILENCE);
+        let silence = self.state.at_least_node_timeout(SILENCE_TIMEOUT);
         if self
             .silent_since()
             .is_some_and(|since| now >= since + silence)
@@ -174,9 +176,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 self.replay.add([]);
             }
             drop(known);
-            let info = Pending::own(Request::Info { max_ttl }, &self.state.backlog);
-            self.call(vec![info]);
-            self.next_info = now + until_info(self.state);
+            let info = Pending::internal(Request::Info { max_ttl }, &self.state.backlog);
+            self.send_call(vec![info]);
+            self.next_info = now + time_until_info(self.state);
         }
         Ok(self
             .next_info
@@ -185,7 +187,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 
     /// Returns since when a server owes a response. Calls to a cluster have their own time limits.
     fn silent_since(&self) -> Option<Instant> {
-        (!self.open.is_empty() && !self.state.is_cluster).then_some(self.last_response)
+        (!self.in_flight.is_empty() && !self.state.is_cluster).then_some(self.last_response)
     }
 
     /// Gives other requests a moment to arrive, so that they share the call of `first`. Returns
@@ -193,62 +195,64 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     ///
     /// The moment is one turn of the runtime, never a wait for a response. An idle connection sends
     /// at once.
-    async fn gather(&mut self, first: Option<Pending>) -> Option<Pending> {
-        if self.open.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
+    async fn yield_for_batch(&mut self, first: Option<Pending>) -> Option<Pending> {
+        if self.in_flight.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
             return first;
         }
         // Keep the request in the inbox meanwhile, so that it is not lost if the worker gives up
         // this connection.
         self.inbox.put_back([first?]);
         tokio::task::yield_now().await;
-        self.inbox.ready()
+        self.inbox.try_next()
     }
 
     /// Sends `next` and all other ready requests as one call, up to the limit on its lock keys.
-    fn send(&mut self, mut next: Option<Pending>) {
-        let most_keys = self.session.limits().keys;
+    fn send_batch(&mut self, mut next: Option<Pending>) {
+        let max_keys = self.session.limits().keys;
         if self.state.is_cluster {
-            return self.send_in_lanes(next, most_keys);
+            return self.send_in_lanes(next, max_keys);
         }
         let has_slots = self.state.known.lock().has_slots;
-        let most_keys = match self.share() {
-            Some(share) => share.min(most_keys),
+        let max_keys = match self.requests_per_call() {
+            Some(share) => share.min(max_keys),
             None if has_slots => 1,
-            None => most_keys,
+            None => max_keys,
         };
-        let mut requests = Vec::with_capacity(most_keys.min(1 + self.inbox.len()));
+        let mut requests = Vec::with_capacity(max_keys.min(1 + self.inbox.len()));
         let mut keys = 0;
         while let Some(pending) = next {
-            if pending.is_alone && !requests.is_empty() {
+            if pending.needs_own_call && !requests.is_empty() {
                 self.inbox.put_back([pending]);
                 break;
             }
-            let is_alone = pending.is_alone;
+            let needs_own_call = pending.needs_own_call;
             keys += pending.request.lock_keys().len();
             match pending.request {
                 // Send `INFO` in a call of its own, because it is a Redis command and not an
                 // operation of the lock script.
-                Request::Info { .. } => self.call(vec![pending]),
+                Request::Info { .. } => self.send_call(vec![pending]),
                 _ => requests.extend(self.admit(pending)),
             }
-            next = if keys < most_keys && !is_alone {
-                self.inbox.ready()
+            next = if keys < max_keys && !needs_own_call {
+                self.inbox.try_next()
             } else {
                 None
             };
         }
         // Send changed subscriptions before the requests. The reply to a release says how many
         // clients subscribe to the lock, and that number must reflect our earlier changes.
-        self.subscribe();
+        self.sync_subscriptions();
         if !requests.is_empty() {
-            self.call(requests);
+            self.send_call(requests);
         }
     }
 
     /// Returns `pending` if it may be sent. Rejects it if the node is not eligible. Drops an
     /// expired release, and a request that its caller has withdrawn.
     fn admit(&mut self, pending: Pending) -> Option<Pending> {
-        let mut pending = pending.unless_withdrawn().filter(|it| !it.is_expired())?;
+        let mut pending = pending
+            .unless_withdrawn()
+            .filter(|pending| !pending.is_expired())?;
         let rejection = self
             .state
             .known
@@ -262,23 +266,23 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         None
     }
 
-    fn call(&mut self, requests: Vec<Pending>) {
+    fn send_call(&mut self, requests: Vec<Pending>) {
         let time = self.state.known.lock().eligibility.time_for_mark();
         let call = self.session.call(&requests, time);
-        self.open(requests, call);
+        self.track_call(requests, call);
     }
 
-    fn open(&mut self, requests: Vec<Pending>, call: Call<S::RawResponse>) {
-        if self.open.is_empty() && !self.state.is_cluster {
+    fn track_call(&mut self, requests: Vec<Pending>, call: Call<S::RawResponse>) {
+        if self.in_flight.is_empty() && !self.state.is_cluster {
             self.expect_response(Instant::now());
         }
-        self.open.add(requests, None, call);
+        self.in_flight.add(requests, None, call);
     }
 
     /// Notes that the node owes a response from `now` on.
     fn expect_response(&mut self, now: Instant) {
         self.last_response = now;
-        self.state.stall.begin(now + self.usual_round_trip());
+        self.state.stall.start(now + self.usual_round_trip());
     }
 
     /// Returns the shortest response time. Before the first response, it is the time of the
@@ -295,12 +299,12 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     }
 
     /// Notes that a server has responded to `call`.
-    fn note_response(&mut self, call: &OpenCall) {
+    fn note_response(&mut self, call: &InFlightCall) {
         let now = Instant::now();
         if !call.requests.is_empty() {
             self.note_response_time(now - call.sent_at);
         }
-        if self.open.is_empty() {
+        if self.in_flight.is_empty() {
             self.state.stall.end();
         } else {
             self.expect_response(now);
@@ -308,38 +312,38 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     }
 
     /// Subscribes to new keys, and unsubscribes from those without a subscriber.
-    fn subscribe(&mut self) {
-        let (new, old) = self.state.subscriptions.lock().changes();
+    fn sync_subscriptions(&mut self) {
+        let (new, old) = self.state.subscriptions.lock().take_changes();
         for (keys, is_wanted) in [(new, true), (old, false)] {
             if !keys.is_empty() {
                 let call = self.session.subscribe(&keys, is_wanted);
-                self.open(Vec::new(), call);
+                self.track_call(Vec::new(), call);
             }
         }
     }
 
     /// Loads the script again, and updates the `INFO`: a restart always loses the scripts.
-    async fn load(&mut self) -> Result<(), NodeError> {
+    async fn reload_script(&mut self) -> Result<(), NodeError> {
         self.replay.count_reload()?;
-        self.introduce().await?;
+        self.handshake().await?;
         self.inbox.put_back(self.replay.finish());
         Ok(())
     }
 
     /// Repeats the first commands of a connection. No other request is sent meanwhile.
-    async fn introduce(&mut self) -> Result<(), NodeError> {
+    async fn handshake(&mut self) -> Result<(), NodeError> {
         let silent = |_| NodeError::new(Cause::Timeout, "timed out while loading the lock script");
-        let limit = self.state.at_least_node_timeout(CONNECT);
+        let limit = self.state.at_least_node_timeout(CONNECT_TIMEOUT);
         self.expect_response(Instant::now());
-        timeout(limit, self.state.introduce(&mut self.session))
+        timeout(limit, self.state.handshake(&mut self.session))
             .await
             .map_err(silent)??;
         self.state.stall.end();
-        self.watched = None;
+        self.watched_lane = None;
         Ok(())
     }
 
-    fn notified(&self, notice: &Notice) {
+    fn notify_subscribers(&self, notice: &Notice) {
         // Copy the subscribers out first, so that the mutex is unlocked while their callbacks run.
         let subscribers = self.state.subscriptions.lock().subscribers(&notice.key);
         subscribers
@@ -349,7 +353,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 }
 
 /// How long to wait for the next `INFO`.
-fn until_info(state: &State) -> Duration {
-    let quarantined = state.known.lock().eligibility.quarantined();
-    quarantined.map_or(SILENCE, |left| left.clamp(END_OF_QUARANTINE, SILENCE))
+fn time_until_info(state: &SharedState) -> Duration {
+    let remaining = state.known.lock().eligibility.restart_guard_remaining();
+    remaining.map_or(INFO_INTERVAL, |left| {
+        left.clamp(MIN_INFO_INTERVAL, INFO_INTERVAL)
+    })
 }

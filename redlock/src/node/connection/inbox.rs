@@ -10,7 +10,7 @@ use crate::error::NodeError;
 
 /// Most releases that are kept for an unreachable node. Beyond this limit, keys expire with their
 /// ttl.
-const UNDELIVERED: usize = 16 * 1024;
+const MAX_UNDELIVERED_RELEASES: usize = 16 * 1024;
 
 /// The requests to one node, in order.
 pub(super) struct Inbox {
@@ -45,7 +45,7 @@ impl Inbox {
     }
 
     /// Returns the next request that is ready, without waiting.
-    pub(super) fn ready(&mut self) -> Option<Pending> {
+    pub(super) fn try_next(&mut self) -> Option<Pending> {
         self.first
             .pop_front()
             .or_else(|| self.requests.try_recv().ok())
@@ -77,8 +77,8 @@ impl Inbox {
     }
 
     /// Keeps an undelivered release for the next connection.
-    pub(super) fn keep(&mut self, release: Option<Pending>) {
-        if self.first.len() < UNDELIVERED {
+    pub(super) fn keep_release(&mut self, release: Option<Pending>) {
+        if self.first.len() < MAX_UNDELIVERED_RELEASES {
             self.first.extend(release);
         }
     }
@@ -94,7 +94,7 @@ impl Inbox {
             tokio::select! {
                 biased;
                 output = &mut until => return output,
-                Some(pending) = self.requests.recv() => self.keep(pending.fail(outage)),
+                Some(pending) = self.requests.recv() => self.keep_release(pending.fail(outage)),
             }
         }
     }

@@ -21,7 +21,7 @@ pub(super) struct Lanes {
 
 impl Lanes {
     /// Adds `pending` to the end of its lane. Returns the lane if it has no open call.
-    pub(super) fn join(&mut self, pending: Pending) -> Option<Lane> {
+    pub(super) fn enqueue(&mut self, pending: Pending) -> Option<Lane> {
         let key = pending.request.lock_keys().first();
         let tag = key.map_or("", |key| hash_tag(key).unwrap_or(key));
         if let Some(waiting) = self.busy.get_mut(tag) {
@@ -33,9 +33,9 @@ impl Lanes {
         Some(lane)
     }
 
-    /// Takes the requests for the next call of `lane`, with about `most_keys` lock keys. If no
+    /// Takes the requests for the next call of `lane`, with about `max_keys` lock keys. If no
     /// request waits, the lane is forgotten.
-    pub(super) fn next_call(&mut self, lane: &Lane, most_keys: usize) -> Option<Vec<Pending>> {
+    pub(super) fn next_call(&mut self, lane: &Lane, max_keys: usize) -> Option<Vec<Pending>> {
         let waiting = self.busy.get_mut(lane)?;
         if waiting.is_empty() {
             self.busy.remove(lane);
@@ -44,7 +44,7 @@ impl Lanes {
         let mut keys = 0;
         let sharing = waiting.iter().take_while(|pending| {
             keys += pending.request.lock_keys().len();
-            keys <= most_keys && !pending.is_alone
+            keys <= max_keys && !pending.needs_own_call
         });
         let count = sharing.count().max(1);
         Some(waiting.drain(..count).collect())
@@ -54,7 +54,7 @@ impl Lanes {
     pub(super) fn retry_singly(&mut self, lane: &Lane, requests: Vec<Pending>) {
         let waiting = self.busy.entry(Arc::clone(lane)).or_default();
         for mut pending in requests.into_iter().rev() {
-            pending.is_alone = true;
+            pending.needs_own_call = true;
             waiting.push_front(pending);
         }
     }

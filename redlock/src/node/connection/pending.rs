@@ -21,7 +21,7 @@ pub(crate) struct Pending {
     expires: Option<Instant>,
     purpose: Purpose,
     /// Whether the request needs a call of its own, because a call that it shared was rejected.
-    pub(super) is_alone: bool,
+    pub(super) needs_own_call: bool,
     /// Counts the request in the backlog. The worker sends its own requests also without a slot.
     _slot: Option<Slot>,
     /// Counts a release that the node has rejected.
@@ -41,22 +41,22 @@ enum Purpose {
 impl Pending {
     /// Returns the request of a caller.
     pub(super) fn new(request: Request, responder: Responder, slot: Slot) -> Self {
-        Self::with(request, Some(responder), Some(slot))
+        Self::from_parts(request, Some(responder), Some(slot))
     }
 
     /// Returns a request of the worker itself.
-    pub(super) fn own(request: Request, backlog: &Backlog) -> Self {
+    pub(super) fn internal(request: Request, backlog: &Backlog) -> Self {
         let slot = backlog.slots(&request).take();
-        Self::with(request, None, slot)
+        Self::from_parts(request, None, slot)
     }
 
-    fn with(request: Request, responder: Option<Responder>, slot: Option<Slot>) -> Self {
+    fn from_parts(request: Request, responder: Option<Responder>, slot: Option<Slot>) -> Self {
         Self {
             request,
             responder,
             expires: None,
             purpose: Purpose::First,
-            is_alone: false,
+            needs_own_call: false,
             _slot: slot,
             postponed: None,
         }
@@ -73,7 +73,8 @@ impl Pending {
             // The node may have applied the first try of a retry, so the caller must clean up after
             // any error.
             let is_retry = self.is_retry();
-            responder.send(response.map_err(|it| if is_retry { it.into_sent() } else { it }));
+            responder
+                .send(response.map_err(|error| if is_retry { error.into_sent() } else { error }));
         }
     }
 
@@ -91,8 +92,8 @@ impl Pending {
     /// Responds to the caller with `error`. Returns a release, which is to be sent again until its
     /// keys have expired.
     pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
-        self.respond(Err(self.naming_keys(error)));
-        self.note_try();
+        self.respond(Err(self.with_key_advice(error)));
+        self.mark_as_retry();
         let Request::Release { ttl, .. } = self.request else {
             return None;
         };
@@ -100,7 +101,7 @@ impl Pending {
         (!self.is_expired()).then_some(self)
     }
 
-    fn note_try(&mut self) {
+    fn mark_as_retry(&mut self) {
         if self.purpose == Purpose::First {
             self.purpose = Purpose::Retry;
         }
@@ -119,7 +120,7 @@ impl Pending {
 
     /// Adds the keys of the request to `error`, if the user may not use one of them. Most servers
     /// do not name it.
-    fn naming_keys(&self, error: &NodeError) -> NodeError {
+    fn with_key_advice(&self, error: &NodeError) -> NodeError {
         let key = self.request.lock_keys().first();
         let Some(key) = key.filter(|_| error.kind() == FailureKind::ForbiddenKey) else {
             return error.clone();
@@ -152,8 +153,8 @@ impl Pending {
 
     /// Returns what to send if the request may have run, but has no response that counts. An
     /// acquire may have been applied already, so its release goes before it.
-    pub(super) fn again(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
-        self.note_try();
+    pub(super) fn into_retry(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
+        self.mark_as_retry();
         let release = match &self.request {
             Request::Acquire { claim, ttl, .. } => {
                 let claim = Arc::clone(claim);
@@ -168,7 +169,7 @@ impl Pending {
         };
         let undo = release.map(|release| Self {
             purpose: Purpose::Undo,
-            ..Self::own(release, backlog)
+            ..Self::internal(release, backlog)
         });
         undo.into_iter().chain([self])
     }

@@ -36,7 +36,7 @@ impl Postponed {
     }
 
     /// Waits for the end of the pause, and returns all releases. Cancel-safe.
-    pub(super) async fn due(&mut self) -> Vec<Pending> {
+    pub(super) async fn wait_until_due(&mut self) -> Vec<Pending> {
         self.pause.as_mut().await;
         std::mem::take(&mut self.releases)
     }

@@ -18,7 +18,7 @@ pub(crate) enum Step {
     Lookup,
     Socket,
     #[cfg(feature = "tls-no-provider")]
-    Handshake,
+    TlsHandshake,
     /// The redis crate opens the socket, does the TLS handshake and logs in.
     #[cfg(feature = "tls-no-provider")]
     Delegated,
@@ -29,9 +29,9 @@ pub(crate) enum Step {
 
 /// Records the steps of one attempt. Clones share the record.
 #[derive(Clone)]
-pub(crate) struct Progress(Arc<Mutex<Record>>);
+pub(crate) struct Progress(Arc<Mutex<StepTimes>>);
 
-struct Record {
+struct StepTimes {
     current: Step,
     since: Instant,
     /// The slowest finished step, and its time.
@@ -43,7 +43,7 @@ struct Record {
 
 impl Progress {
     pub(crate) fn new() -> Self {
-        Self(Arc::new(Mutex::new(Record {
+        Self(Arc::new(Mutex::new(StepTimes {
             current: Step::Socket,
             since: Instant::now(),
             slowest: Step::Socket,
@@ -53,7 +53,7 @@ impl Progress {
     }
 
     /// Ends the current step, and begins `step`.
-    pub(crate) fn begin(&self, step: Step) {
+    pub(crate) fn start_step(&self, step: Step) {
         let mut record = self.0.lock();
         let took = record.since.elapsed();
         if took > record.longest {
@@ -67,7 +67,7 @@ impl Progress {
 
     /// Gives the text for a timeout during the rest of the current step.
     #[cfg(any(feature = "cluster", feature = "sentinel"))]
-    pub(crate) fn explain(&self, explanation: String) {
+    pub(crate) fn set_explanation(&self, explanation: String) {
         self.0.lock().explanation = Some(explanation);
     }
 
@@ -76,7 +76,7 @@ impl Progress {
     }
 
     /// Describes the step that has taken longest, the current one included.
-    pub(crate) fn slowest(&self) -> String {
+    pub(crate) fn describe_slowest(&self) -> String {
         let record = self.0.lock();
         if record.since.elapsed() < record.longest {
             return record.slowest.to_string();
@@ -96,7 +96,9 @@ impl fmt::Display for Step {
             Self::Lookup => "the host name lookup is slow",
             Self::Socket => "the host does not accept the connection",
             #[cfg(feature = "tls-no-provider")]
-            Self::Handshake => "the TLS handshake is slow; if the port has no TLS, write redis://",
+            Self::TlsHandshake => {
+                "the TLS handshake is slow; if the port has no TLS, write redis://"
+            }
             #[cfg(feature = "tls-no-provider")]
             Self::Delegated => {
                 "the TLS connection or the login is slow; if the port has no TLS, write redis://"

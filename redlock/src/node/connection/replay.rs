@@ -6,18 +6,18 @@ use super::Pending;
 use crate::error::{Cause, NodeError};
 
 /// How often in a row a server may forget the script before its connection is given up.
-const RELOADS: u32 = 20;
+const MAX_CONSECUTIVE_RELOADS: u32 = 20;
 
 /// Whether the script must be loaded, and what to send then.
 #[derive(Default)]
 pub(super) struct Replay {
-    script: Script,
+    script: ScriptState,
     /// How often the script was loaded since the last reply.
     reloads: u32,
 }
 
 #[derive(Default)]
-enum Script {
+enum ScriptState {
     #[default]
     Loaded,
     /// The requests to send again, oldest first. They are older than open and unsent ones.
@@ -27,26 +27,28 @@ enum Script {
 impl Replay {
     /// Whether the script must be loaded before the next call.
     pub(super) fn is_due(&self) -> bool {
-        matches!(self.script, Script::Missing(_))
+        matches!(self.script, ScriptState::Missing(_))
     }
 
     /// Whether requests wait to be sent again.
     pub(super) fn has_requests(&self) -> bool {
-        matches!(&self.script, Script::Missing(again) if !again.is_empty())
+        matches!(&self.script, ScriptState::Missing(again) if !again.is_empty())
     }
 
     /// Asks for the script to be loaded, and for `requests` to be sent after that.
     pub(super) fn add(&mut self, requests: impl IntoIterator<Item = Pending>) {
         match &mut self.script {
-            Script::Loaded => self.script = Script::Missing(requests.into_iter().collect()),
-            Script::Missing(again) => again.extend(requests),
+            ScriptState::Loaded => {
+                self.script = ScriptState::Missing(requests.into_iter().collect())
+            }
+            ScriptState::Missing(again) => again.extend(requests),
         }
     }
 
     /// Counts a load of the script. Fails if the server has forgotten it too often in a row.
     pub(super) fn count_reload(&mut self) -> Result<(), NodeError> {
         self.reloads += 1;
-        if self.reloads > RELOADS {
+        if self.reloads > MAX_CONSECUTIVE_RELOADS {
             let detail = "the server keeps losing the lock script";
             return Err(NodeError::new(Cause::Protocol, detail));
         }
@@ -54,15 +56,15 @@ impl Replay {
     }
 
     /// Notes that the server has replied to a request.
-    pub(super) fn replied(&mut self) {
+    pub(super) fn note_reply(&mut self) {
         self.reloads = 0;
     }
 
     /// Ends the replay, and returns its requests.
     pub(super) fn finish(&mut self) -> Vec<Pending> {
         match std::mem::take(&mut self.script) {
-            Script::Loaded => Vec::new(),
-            Script::Missing(again) => again,
+            ScriptState::Loaded => Vec::new(),
+            ScriptState::Missing(again) => again,
         }
     }
 }

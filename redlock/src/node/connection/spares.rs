@@ -14,27 +14,27 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
 use super::progress::Step;
-use super::stall::{Wanted, next_spare};
-use super::transport::Connected;
-use super::{Pending, Progress, Session, State, Transport};
+use super::stall::{SpareRequest, next_spare_at};
+use super::transport::ReadyConnection;
+use super::{Pending, Progress, Session, SharedState, Transport};
 use crate::node::Request;
 
-const MOST_ATTEMPTS: usize = 2;
+const MAX_CONCURRENT_ATTEMPTS: usize = 2;
 /// The time limit of an attempt, unless the node timeout is longer.
 /// The redis crate's client for a cluster needs two seconds to give up a hung shard.
-const ATTEMPT_LIMIT: Duration = Duration::from_secs(4);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The attempts to open a spare connection to one node.
 pub(super) struct Spares<S> {
     transport: Arc<Transport<S>>,
-    state: Arc<State>,
+    state: Arc<SharedState>,
     /// An attempt yields nothing if it fails.
     attempts: JoinSet<Option<Spare<S>>>,
     /// The attempts that may still run, oldest first.
     running: Vec<Attempt>,
     /// When the latest attempt was asked for.
     started_at: Option<Instant>,
-    ready: Option<Connected<S>>,
+    ready: Option<ReadyConnection<S>>,
 }
 
 struct Attempt {
@@ -43,12 +43,12 @@ struct Attempt {
 }
 
 struct Spare<S> {
-    connected: Connected<S>,
+    connected: ReadyConnection<S>,
     asked_at: Instant,
 }
 
 impl<S: Session + 'static> Spares<S> {
-    pub(super) fn new(transport: Arc<Transport<S>>, state: Arc<State>) -> Self {
+    pub(super) fn new(transport: Arc<Transport<S>>, state: Arc<SharedState>) -> Self {
         Self {
             transport,
             state,
@@ -60,60 +60,65 @@ impl<S: Session + 'static> Spares<S> {
     }
 
     /// Makes the attempts that the stall asks for, until a connection is ready. Cancel-safe.
-    pub(super) async fn ready(&mut self) {
+    pub(super) async fn wait_until_ready(&mut self) {
         while self.ready.is_none() {
             tokio::select! {
                 biased;
-                Some(ended) = self.attempts.join_next() => self.finish(ended.ok().flatten()),
-                wanted = self.state.stall.spare_wanted() => self.consider(wanted),
+                Some(ended) = self.attempts.join_next() => self.accept_if_still_stalled(ended.ok().flatten()),
+                request = self.state.stall.next_spare_request() => self.start_if_due(request),
             }
         }
     }
 
     /// Waits until a connection is ready, and returns it. Cancel-safe.
-    pub(super) async fn take(&mut self) -> Connected<S> {
+    pub(super) async fn take(&mut self) -> ReadyConnection<S> {
         loop {
             match self.ready.take() {
                 Some(connected) => return connected,
-                None => self.ready().await,
+                None => self.wait_until_ready().await,
             }
         }
     }
 
     /// Starts an attempt, unless it is too early for a further one.
-    fn consider(&mut self, wanted: Wanted) {
+    fn start_if_due(&mut self, request: SpareRequest) {
         self.running.retain(|attempt| !attempt.task.is_finished());
-        let last = self.started_at.filter(|at| *at > wanted.since);
-        let is_early = last.is_some_and(|last| wanted.at < next_spare(wanted.since, last));
-        if is_early && !self.is_haste_useful() {
+        let last = self.started_at.filter(|at| *at > request.since);
+        let is_early = last.is_some_and(|last| request.at < next_spare_at(request.since, last));
+        if is_early && !self.may_start_early() {
             return;
         }
         // Limit the concurrent attempts to connect, because each takes a client slot on the server.
         // Keep only the oldest attempt of the node's present stall, in case connecting is slow.
         // Abort all attempts of an earlier stall, because their connections would not be used.
-        let kept = if last.is_some() { MOST_ATTEMPTS - 1 } else { 0 };
+        let kept = if last.is_some() {
+            MAX_CONCURRENT_ATTEMPTS - 1
+        } else {
+            0
+        };
         for replaced in self.running.drain(kept.min(self.running.len())..) {
             replaced.task.abort();
         }
-        self.started_at = Some(wanted.at);
-        self.start(wanted.key);
+        self.started_at = Some(request.at);
+        self.start_attempt(request.key);
     }
 
     /// Whether a renewal may have a spare before the pause is over. That finds the end of a network
     /// outage sooner. But if an attempt has logged in, the network works and the server is busy.
     /// And an attempt on a cluster connects to every shard.
-    fn is_haste_useful(&self) -> bool {
+    fn may_start_early(&self) -> bool {
         let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstResponse;
         !self.state.is_cluster && !self.running.iter().any(has_logged_in)
     }
 
     /// Starts an attempt. It succeeds only if it can read `silent_key`, because a connection to a
     /// cluster also comes up while a shard hangs.
-    fn start(&mut self, silent_key: Option<String>) {
+    fn start_attempt(&mut self, silent_key: Option<String>) {
         let max_ttl = self.state.known.lock().eligibility.max_ttl();
         let progress = Progress::new();
         let opening = Arc::clone(&self.transport).open(progress.clone(), max_ttl);
-        let read = |key| Pending::own(Request::Inspect { keys: [key].into() }, &self.state.backlog);
+        let read =
+            |key| Pending::internal(Request::Inspect { keys: [key].into() }, &self.state.backlog);
         let probe = silent_key.map(read);
         let asked_at = Instant::now();
         let attempt = async move {
@@ -127,15 +132,15 @@ impl<S: Session + 'static> Spares<S> {
                 asked_at,
             })
         };
-        let limit = self.state.at_least_node_timeout(ATTEMPT_LIMIT);
+        let limit = self.state.at_least_node_timeout(ATTEMPT_TIMEOUT);
         let task = self
             .attempts
             .spawn(async move { timeout(limit, attempt).await.ok()? });
         self.running.push(Attempt { task, progress });
     }
 
-    fn finish(&mut self, spare: Option<Spare<S>>) {
-        if let Some(spare) = spare.filter(|it| self.state.stall.began_before(it.asked_at)) {
+    fn accept_if_still_stalled(&mut self, spare: Option<Spare<S>>) {
+        if let Some(spare) = spare.filter(|spare| self.state.stall.started_before(spare.asked_at)) {
             self.ready = Some(spare.connected);
             self.attempts.abort_all();
         }

@@ -14,18 +14,18 @@ use tokio::time::{Instant, sleep_until};
 use crate::protocol::renewal::retry_pause;
 
 /// The bounds of the pauses between spare connections.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const MIN_SPARE_DELAY: Duration = Duration::from_millis(250);
+const MAX_SPARE_DELAY: Duration = Duration::from_secs(2);
 
 /// Whether a node is without a connection, or owes a response.
 #[derive(Default)]
 pub(super) struct Stall {
-    state: Mutex<Option<State>>,
-    begun: Notify,
+    state: Mutex<Option<ActiveStall>>,
+    started: Notify,
     asked: Notify,
 }
 
-struct State {
+struct ActiveStall {
     since: Instant,
     /// When a spare connection was last asked for, or else `since`.
     asked_at: Instant,
@@ -34,7 +34,7 @@ struct State {
 }
 
 /// The request for a spare connection.
-pub(super) struct Wanted {
+pub(super) struct SpareRequest {
     pub(super) at: Instant,
     /// When the stall began.
     pub(super) since: Instant,
@@ -44,23 +44,23 @@ pub(super) struct Wanted {
 
 /// Returns when the next spare is due, in a stall that began at `since` and had its last spare at
 /// `last`. The pauses double: spares are due after 0.25, 0.5, 1, 2, 4 and 6 seconds.
-pub(super) fn next_spare(since: Instant, last: Instant) -> Instant {
-    last + (last - since).clamp(FIRST_PAUSE, LONGEST_PAUSE)
+pub(super) fn next_spare_at(since: Instant, last: Instant) -> Instant {
+    last + (last - since).clamp(MIN_SPARE_DELAY, MAX_SPARE_DELAY)
 }
 
 impl Stall {
     /// Notes that the node is late from `since` on, unless it responds or connects.
-    pub(super) fn begin(&self, since: Instant) {
-        *self.state.lock() = Some(State {
+    pub(super) fn start(&self, since: Instant) {
+        *self.state.lock() = Some(ActiveStall {
             since,
             asked_at: since,
             key: None,
         });
-        self.begun.notify_one();
+        self.started.notify_one();
     }
 
     /// Notes which key a cluster has not responded for.
-    pub(super) fn concerns(&self, key: Option<String>) {
+    pub(super) fn set_silent_key(&self, key: Option<String>) {
         if let Some(state) = self.state.lock().as_mut() {
             state.key = key;
         }
@@ -71,7 +71,7 @@ impl Stall {
     }
 
     /// Whether the node has been late without a break since before `moment`.
-    pub(super) fn began_before(&self, moment: Instant) -> bool {
+    pub(super) fn started_before(&self, moment: Instant) -> bool {
         let state = self.state.lock();
         state.as_ref().is_some_and(|state| state.since < moment)
     }
@@ -81,31 +81,31 @@ impl Stall {
         // A failed renewal is retried every `retry_pause`, and each retry should get a new spare
         // connection. Require only half of that pause since the last spare, so that a retry which
         // comes a little early still gets one.
-        self.ask_if_due(|state| state.asked_at + retry_pause(ttl) / 2);
+        self.request_spare_if_due(|state| state.asked_at + retry_pause(ttl) / 2);
     }
 
     /// Asks for spare connections whenever a stall lasts. Runs beside an open connection.
-    pub(super) async fn watch(&self) -> Infallible {
-        let due = |state: &State| next_spare(state.since, state.asked_at);
+    pub(super) async fn request_spares(&self) -> Infallible {
+        let due = |state: &ActiveStall| next_spare_at(state.since, state.asked_at);
         loop {
             let due_at = self.state.lock().as_ref().map(due);
             match due_at {
-                // Sleep for at most `FIRST_PAUSE`, because a new stall may begin meanwhile, whose
-                // first spare connection is due sooner.
-                Some(at) => sleep_until(at.min(Instant::now() + FIRST_PAUSE)).await,
-                None => self.begun.notified().await,
+                // Sleep for at most `MIN_SPARE_DELAY`, because a new stall may begin meanwhile,
+                // whose first spare connection is due sooner.
+                Some(at) => sleep_until(at.min(Instant::now() + MIN_SPARE_DELAY)).await,
+                None => self.started.notified().await,
             }
-            self.ask_if_due(due);
+            self.request_spare_if_due(due);
         }
     }
 
     /// Waits until a spare connection is asked for. Cancel-safe.
-    pub(super) async fn spare_wanted(&self) -> Wanted {
+    pub(super) async fn next_spare_request(&self) -> SpareRequest {
         loop {
             self.asked.notified().await;
             let state = self.state.lock();
-            if let Some(state) = state.as_ref().filter(|it| it.asked_at > it.since) {
-                return Wanted {
+            if let Some(state) = state.as_ref().filter(|state| state.asked_at > state.since) {
+                return SpareRequest {
                     at: state.asked_at,
                     since: state.since,
                     key: state.key.clone(),
@@ -114,7 +114,7 @@ impl Stall {
         }
     }
 
-    fn ask_if_due(&self, due: impl Fn(&State) -> Instant) {
+    fn request_spare_if_due(&self, due: impl Fn(&ActiveStall) -> Instant) {
         let mut guard = self.state.lock();
         let Some(state) = guard.as_mut() else { return };
         let now = Instant::now();

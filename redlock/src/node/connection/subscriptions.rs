@@ -3,16 +3,16 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::State;
+use super::SharedState;
 use crate::node::Subscriber;
 
 /// All keys that a subscriber waits for, and the subscriber.
-type Waiting = (Arc<[String]>, Subscriber);
+type Waiter = (Arc<[String]>, Subscriber);
 
 /// The subscribers of one node, and the channels that its connection is subscribed to.
 #[derive(Default)]
 pub(super) struct Subscriptions {
-    by_key: HashMap<String, Vec<Waiting>>,
+    by_key: HashMap<String, Vec<Waiter>>,
     /// The keys whose channels this connection is subscribed to.
     active: BTreeSet<String>,
     /// The keys whose subscribers have changed since the server was told. Each of them has a
@@ -55,7 +55,7 @@ impl Subscriptions {
     }
 
     /// Returns the keys to subscribe to now, and those to unsubscribe from.
-    pub(super) fn changes(&mut self) -> (Vec<String>, Vec<String>) {
+    pub(super) fn take_changes(&mut self) -> (Vec<String>, Vec<String>) {
         let changed = std::mem::take(&mut self.changed).into_iter();
         let changed =
             changed.filter(|key| self.by_key.contains_key(key) != self.active.contains(key));
@@ -79,20 +79,20 @@ impl Subscriptions {
     /// Whether the server counts this connection as a subscriber of `keys` only because of waiters
     /// for exactly these keys. A waiter for more keys counts like another process, because leases
     /// on `keys` cannot be handed over to it.
-    pub(super) fn counts_itself(&self, keys: &[String]) -> bool {
+    pub(super) fn is_subscribed_to_exactly(&self, keys: &[String]) -> bool {
         let active = || keys.iter().filter(|key| self.active.contains(*key));
         let subscribers = || active().filter_map(|key| self.by_key.get(key)).flatten();
         active().next().is_some() && subscribers().all(|(wanted, _)| **wanted == *keys)
     }
 }
 
-pub(super) struct Unsubscribe {
-    pub(super) state: Arc<State>,
+pub(super) struct UnsubscribeOnDrop {
+    pub(super) state: Arc<SharedState>,
     pub(super) keys: Arc<[String]>,
     pub(super) subscriber: Subscriber,
 }
 
-impl Drop for Unsubscribe {
+impl Drop for UnsubscribeOnDrop {
     fn drop(&mut self) {
         self.state
             .subscriptions
@@ -116,11 +116,11 @@ mod tests {
         let (first, second): (Subscriber, Subscriber) = (Arc::new(|_| ()), Arc::new(|_| ()));
         subscriptions.add(&keys(["a"]), &first);
         subscriptions.add(&keys(["a"]), &second);
-        assert_eq!(subscriptions.changes(), (vec!["a".to_owned()], vec![]));
+        assert_eq!(subscriptions.take_changes(), (vec!["a".to_owned()], vec![]));
         subscriptions.remove(&keys(["a"]), &first);
-        assert_eq!(subscriptions.changes(), (vec![], vec![]));
+        assert_eq!(subscriptions.take_changes(), (vec![], vec![]));
         subscriptions.remove(&keys(["a"]), &second);
-        assert_eq!(subscriptions.changes(), (vec![], vec!["a".to_owned()]));
+        assert_eq!(subscriptions.take_changes(), (vec![], vec!["a".to_owned()]));
     }
 
     #[test]
@@ -140,14 +140,14 @@ mod tests {
         let (mut subscriptions, subscriber): (_, Subscriber) =
             (Subscriptions::default(), Arc::new(|_| ()));
         assert!(
-            !subscriptions.counts_itself(&keys(["a"])),
+            !subscriptions.is_subscribed_to_exactly(&keys(["a"])),
             "no subscription"
         );
         subscriptions.add(&keys(["a"]), &subscriber);
-        subscriptions.changes();
-        assert!(subscriptions.counts_itself(&keys(["a"])));
+        subscriptions.take_changes();
+        assert!(subscriptions.is_subscribed_to_exactly(&keys(["a"])));
         subscriptions.add(&keys(["a", "b"]), &subscriber);
-        subscriptions.changes();
-        assert!(!subscriptions.counts_itself(&keys(["a"])));
+        subscriptions.take_changes();
+        assert!(!subscriptions.is_subscribed_to_exactly(&keys(["a"])));
     }
 }

@@ -15,12 +15,12 @@ use crate::node::{LongCounters, NodeInfo, Response};
 use crate::rng::Rng;
 
 /// Connects and logs in, and records its steps.
-pub(crate) type Connect<S> =
+pub(crate) type ConnectFn<S> =
     Box<dyn Fn(Progress) -> BoxFuture<'static, Result<S, NodeError>> + Send + Sync>;
 
 /// How to reach one server.
 pub(crate) struct Transport<S> {
-    pub(crate) connect: Connect<S>,
+    pub(crate) connect: ConnectFn<S>,
     /// The clock of the node. It also decides where the worker runs.
     pub(crate) clock: Clock,
     /// Randomness for the pauses between attempts to connect.
@@ -31,7 +31,7 @@ pub(crate) struct Transport<S> {
 }
 
 /// A connection that is ready for requests.
-pub(super) struct Connected<S> {
+pub(super) struct ReadyConnection<S> {
     pub(super) session: S,
     /// `None` if the user may not run `INFO`.
     pub(super) info: Option<NodeInfo>,
@@ -45,12 +45,12 @@ impl<S: Session> Transport<S> {
         self: Arc<Self>,
         progress: Progress,
         max_ttl: Option<Duration>,
-    ) -> Result<Connected<S>, NodeError> {
+    ) -> Result<ReadyConnection<S>, NodeError> {
         let mut session = (self.connect)(progress.clone()).await?;
-        progress.begin(Step::FirstResponse);
+        progress.start_step(Step::FirstResponse);
         let asked_at = Instant::now();
-        let info = session.introduce(max_ttl).await?;
-        Ok(Connected {
+        let info = session.handshake(max_ttl).await?;
+        Ok(ReadyConnection {
             session,
             info,
             response_time: asked_at.elapsed(),
@@ -65,12 +65,12 @@ pub(crate) trait Session: Send {
 
     /// Loads the script, tells the client's `max_ttl` and reads `INFO`. `None` if the user may not
     /// run it.
-    fn introduce(
+    fn handshake(
         &mut self,
         max_ttl: Option<Duration>,
     ) -> impl Future<Output = Result<Option<NodeInfo>, NodeError>> + Send;
 
-    /// Returns the error for new locks, if the last [`introduce`](Self::introduce) has found that
+    /// Returns the error for new locks, if the last [`handshake`](Self::handshake) has found that
     /// the user lacks a command.
     fn missing_permission(&self) -> Option<NodeError> {
         None
@@ -81,12 +81,12 @@ pub(crate) trait Session: Send {
         None
     }
 
-    /// Whether the last [`introduce`](Self::introduce) has found that release notices work.
+    /// Whether the last [`handshake`](Self::handshake) has found that release notices work.
     fn publishes(&self) -> bool {
         true
     }
 
-    /// Returns why calls leave out the server's floor, if the last [`introduce`](Self::introduce)
+    /// Returns why calls leave out the server's floor, if the last [`handshake`](Self::handshake)
     /// has found that they must.
     fn without_floor(&self) -> Option<LongCounters> {
         None
@@ -97,13 +97,13 @@ pub(crate) trait Session: Send {
     fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Self::RawResponse>;
 
     /// Reads the response to `requests`: one reply each, in their order.
-    fn replies(requests: &[Pending], response: Self::RawResponse) -> Vec<Response>;
+    fn decode_replies(requests: &[Pending], response: Self::RawResponse) -> Vec<Response>;
 
     /// Subscribes to releases of `keys`, or unsubscribes.
     fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::RawResponse>;
 
     /// Waits for the next notice. The error is why the connection has ended. Cancel-safe.
-    fn notice(&mut self) -> impl Future<Output = Result<Notice, NodeError>> + Send;
+    fn next_notice(&mut self) -> impl Future<Output = Result<Notice, NodeError>> + Send;
 
     fn limits(&self) -> CallLimits;
 

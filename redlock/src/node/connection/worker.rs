@@ -6,37 +6,37 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, timeout};
 
-use super::attempts::{Attempts, CONNECT};
+use super::attempts::{CONNECT_TIMEOUT, ConnectAttempts};
 use super::exchange::Exchange;
 use super::inbox::Inbox;
 use super::spares::Spares;
-use super::transport::Connected;
-use super::{Pending, Session, State, Transport};
+use super::transport::ReadyConnection;
+use super::{Pending, Session, SharedState, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::ConnectionState;
 
 /// The pauses between attempts to connect.
-const FIRST_PAUSE: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+const MIN_RECONNECT_DELAY: Duration = Duration::from_millis(10);
+const MAX_RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 /// The task that owns a node's connection. It connects, and connects again when the connection
 /// breaks.
 pub(super) struct Worker<S> {
     transport: Arc<Transport<S>>,
-    attempts: Attempts<S>,
+    attempts: ConnectAttempts<S>,
     spares: Spares<S>,
-    state: Arc<State>,
+    state: Arc<SharedState>,
     inbox: Inbox,
 }
 
 impl<S: Session + 'static> Worker<S> {
     pub(super) fn new(
         transport: Arc<Transport<S>>,
-        state: Arc<State>,
+        state: Arc<SharedState>,
         requests: UnboundedReceiver<Pending>,
     ) -> Self {
         Self {
-            attempts: Attempts::new(Arc::clone(&transport)),
+            attempts: ConnectAttempts::new(Arc::clone(&transport)),
             spares: Spares::new(Arc::clone(&transport), Arc::clone(&state)),
             transport,
             state,
@@ -49,8 +49,8 @@ impl<S: Session + 'static> Worker<S> {
         // `outage` is set once an attempt to connect has failed, and requests then fail at once. It
         // starts empty, so that the first requests wait for the connection instead.
         let mut outage = None;
-        let mut pause = FIRST_PAUSE;
-        self.state.stall.begin(Instant::now());
+        let mut pause = MIN_RECONNECT_DELAY;
+        self.state.stall.start(Instant::now());
         while !self.inbox.is_done() {
             let error = match self.connect(outage.as_ref()).await {
                 Err(error) => error,
@@ -60,13 +60,13 @@ impl<S: Session + 'static> Worker<S> {
                     let Err(error) = self.serve(session).await else {
                         return;
                     };
-                    pause = if since.elapsed() > LONGEST_PAUSE {
-                        FIRST_PAUSE
+                    pause = if since.elapsed() > MAX_RECONNECT_DELAY {
+                        MIN_RECONNECT_DELAY
                     } else {
                         2 * pause
                     };
                     // Reconnect at once, unless connections keep breaking soon after they open.
-                    if pause < LONGEST_PAUSE {
+                    if pause < MAX_RECONNECT_DELAY {
                         self.state
                             .log(move |node| tracing::debug!(%node, %error, "connection lost"));
                         continue;
@@ -74,30 +74,30 @@ impl<S: Session + 'static> Worker<S> {
                     error
                 }
             };
-            pause = pause.min(LONGEST_PAUSE);
-            self.sit_out(outage.insert(error.into_unsent()), pause)
+            pause = pause.min(MAX_RECONNECT_DELAY);
+            self.back_off(outage.insert(error.into_unsent()), pause)
                 .await;
             pause *= 2;
         }
     }
 
     /// Rejects requests with `outage` for about `pause`, or until a spare connection is ready.
-    async fn sit_out(&mut self, outage: &NodeError, pause: Duration) {
-        self.state.disconnected(outage);
+    async fn back_off(&mut self, outage: &NodeError, pause: Duration) {
+        self.state.record_outage(outage);
         for pending in self.inbox.take_retries() {
-            self.inbox.keep(pending.fail(outage));
+            self.inbox.keep_release(pending.fail(outage));
         }
         let jitter = self.transport.rng.between(pause / 2, pause);
-        let pausing = timeout(jitter, self.spares.ready());
+        let pausing = timeout(jitter, self.spares.wait_until_ready());
         let _ = self.inbox.reject_during(outage, pausing).await;
         self.inbox.drop_expired();
     }
 
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
-        let limit = self.state.at_least_node_timeout(CONNECT);
+        let limit = self.state.at_least_node_timeout(CONNECT_TIMEOUT);
         let max_ttl = self.state.known.lock().eligibility.max_ttl();
         let connecting = self.attempts.connect(&mut self.spares, limit, max_ttl);
-        let Connected {
+        let ReadyConnection {
             session,
             info,
             response_time,
@@ -117,7 +117,7 @@ impl<S: Session + 'static> Worker<S> {
                 .eligibility
                 .follow(&self.state.name, primary, info.as_ref());
         }
-        self.state.introduced(&session, info.as_ref());
+        self.state.record_handshake(&session, info.as_ref());
         Ok(session)
     }
 
@@ -127,14 +127,14 @@ impl<S: Session + 'static> Worker<S> {
         let ended = tokio::select! {
             biased;
             ended = exchange.run() => ended,
-            () = self.spares.ready() => Err(exchange.give_up()),
-            never = self.state.stall.watch() => match never {},
+            () = self.spares.wait_until_ready() => Err(exchange.abandon()),
+            never = self.state.stall.request_spares() => match never {},
         };
         let open = exchange.into_requests();
-        self.state.stall.begin(Instant::now());
+        self.state.stall.start(Instant::now());
         let Err(error) = &ended else { return ended };
         if *error.cause() == Cause::Replica {
-            self.state.known.lock().eligibility.demoted();
+            self.state.known.lock().eligibility.note_demotion();
         }
         // Retry the callers' requests if the connection was closed. Servers and load balancers
         // close idle connections, perhaps just as a request is sent.
@@ -144,9 +144,9 @@ impl<S: Session + 'static> Worker<S> {
         let unsent = self.inbox.take_retries();
         for pending in open.into_iter().chain(unsent) {
             if was_closed && pending.can_retry() {
-                self.inbox.retry(pending.again(&self.state.backlog));
+                self.inbox.retry(pending.into_retry(&self.state.backlog));
             } else {
-                self.inbox.keep(pending.fail(error));
+                self.inbox.keep_release(pending.fail(error));
             }
         }
         ended

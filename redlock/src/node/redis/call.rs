@@ -13,15 +13,15 @@ use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::MAX_TTL_KEY;
 
 /// About how many arguments and bytes a request has, so that a command seldom has to grow.
-const ARGUMENTS: usize = 5;
-const BYTES: usize = 192;
+const ARGUMENTS_PER_REQUEST: usize = 5;
+const BYTES_PER_REQUEST: usize = 192;
 
 /// The letters of the plan: the terms of the request follow, they are the last ones that were
 /// given, or they are [`Terms::RELEASE`] or [`Terms::QUIET_RELEASE`].
-const NEW_TERMS: u8 = b't';
-const SAME_TERMS: u8 = b's';
-const RELEASE: u8 = b'r';
-const QUIET_RELEASE: u8 = b'q';
+const PLAN_NEW_TERMS: u8 = b't';
+const PLAN_SAME_TERMS: u8 = b's';
+const PLAN_RELEASE: u8 = b'r';
+const PLAN_QUIET_RELEASE: u8 = b'q';
 
 /// The key of the floor and its timer. No counter has these names, because they lack a hash tag.
 /// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
@@ -29,18 +29,18 @@ const FLOOR_KEYS: [&str; 2] = ["redlock:fence:floor", "redlock:fence:timer"];
 
 /// What a call does with the server's floor.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Floor {
-    Unseen,
+pub(super) enum FloorMode {
+    Ignored,
     /// Its grants lie above the floor, and its counters are long.
     Obeyed,
     /// It also raises the high-water mark to this time of day, and makes short counters.
     Raised(u64),
 }
 
-impl fmt::Display for Floor {
+impl fmt::Display for FloorMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unseen => Ok(()),
+            Self::Ignored => Ok(()),
             Self::Obeyed => f.write_str("-"),
             Self::Raised(time) => write!(f, "{time:016}"),
         }
@@ -49,49 +49,49 @@ impl fmt::Display for Floor {
 
 /// Whether the releases of a call publish the notices that they ask for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Notices {
+pub(super) enum NoticeMode {
     Published,
     Omitted,
 }
 
 /// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request
 /// needs it.
-pub(super) fn call(requests: &[Pending], floor: Floor, notices: Notices) -> Cmd {
+pub(super) fn encode(requests: &[Pending], floor: FloorMode, notices: NoticeMode) -> Cmd {
     let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);
-    let needs_floor = floor != Floor::Unseen && requests().any(Request::uses_counters);
+    let needs_floor = floor != FloorMode::Ignored && requests().any(Request::uses_counters);
     let (floor, floor_keys) = if needs_floor {
         (floor, &FLOOR_KEYS[..])
     } else {
-        (Floor::Unseen, &[][..])
+        (FloorMode::Ignored, &[][..])
     };
-    let keys = || requests().flat_map(keys);
+    let keys = || requests().flat_map(keys_of);
     let key_count: usize = keys().map(<[String]>::len).sum();
     let mut command = evalsha(count, key_count + floor_keys.len());
     for key in keys().flatten() {
         command.write_arg(key.as_bytes());
     }
     command.arg(floor_keys);
-    let plan = plan(requests().map(|request| Terms::of(request, notices)));
+    let plan = encode_plan(requests().map(|request| Terms::of(request, notices)));
     command.write_arg(&plan);
     command.write_arg_fmt(floor);
     for (request, letter) in requests().zip(plan) {
-        if letter == NEW_TERMS {
+        if letter == PLAN_NEW_TERMS {
             command.write_arg_fmt(Terms::of(request, notices));
         }
         command.arg(request.claim().map(|claim| claim.value()));
-        command.arg(token(request).map(FencingToken::get));
+        command.arg(token_of(request).map(FencingToken::get));
     }
     command
 }
 
 /// Returns the command that tells the server the longest lease of this client. With zero, the
 /// command only reads what other clients have told.
-pub(super) fn tell(max_ttl: Duration) -> Cmd {
+pub(super) fn report_max_ttl(max_ttl: Duration) -> Cmd {
     let mut command = evalsha(1, 1);
     command.arg(MAX_TTL_KEY);
-    command.write_arg(&[NEW_TERMS]);
-    command.write_arg_fmt(Floor::Unseen);
+    command.write_arg(&[PLAN_NEW_TERMS]);
+    command.write_arg_fmt(FloorMode::Ignored);
     command.write_arg_fmt(Terms {
         ttl: told_for(max_ttl),
         ..Terms::new("max_ttl")
@@ -101,39 +101,42 @@ pub(super) fn tell(max_ttl: Duration) -> Cmd {
 }
 
 /// Returns a command without requests, which names the keys of the floor and changes nothing.
-pub(super) fn with_floor_only() -> Cmd {
+pub(super) fn floor_probe() -> Cmd {
     let mut command = evalsha(0, FLOOR_KEYS.len());
     command.arg(&FLOOR_KEYS[..]).arg("");
-    command.write_arg_fmt(Floor::Unseen);
+    command.write_arg_fmt(FloorMode::Ignored);
     command
 }
 
 fn evalsha(requests: usize, keys: usize) -> Cmd {
-    let mut command = Cmd::with_capacity((requests + 1) * ARGUMENTS, (requests + 1) * BYTES);
+    let mut command = Cmd::with_capacity(
+        (requests + 1) * ARGUMENTS_PER_REQUEST,
+        (requests + 1) * BYTES_PER_REQUEST,
+    );
     command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(keys);
     command
 }
 
 /// Returns the plan: one letter for each request, which tells the script where to find its terms.
-fn plan(terms: impl Iterator<Item = Terms>) -> Vec<u8> {
+fn encode_plan(terms: impl Iterator<Item = Terms>) -> Vec<u8> {
     let mut last_given = None;
     let letter = |terms| {
         if terms == Terms::RELEASE {
-            RELEASE
+            PLAN_RELEASE
         } else if terms == Terms::QUIET_RELEASE {
-            QUIET_RELEASE
+            PLAN_QUIET_RELEASE
         } else if last_given.as_ref() == Some(&terms) {
-            SAME_TERMS
+            PLAN_SAME_TERMS
         } else {
             last_given = Some(terms);
-            NEW_TERMS
+            PLAN_NEW_TERMS
         }
     };
     terms.map(letter).collect()
 }
 
 /// Returns the lock keys of a request, and the counters and marks that its operation needs.
-fn keys(request: &Request) -> [&[String]; 3] {
+fn keys_of(request: &Request) -> [&[String]; 3] {
     match (request, request.claim()) {
         (Request::Release { .. }, Some(claim)) => [claim.keys(), &[], &[]],
         (Request::Acquire { .. }, Some(claim)) => [claim.keys(), claim.counters(), claim.marks()],
@@ -146,7 +149,7 @@ fn keys(request: &Request) -> [&[String]; 3] {
 }
 
 /// Returns the token of a request, if its operation has one.
-fn token(request: &Request) -> Option<FencingToken> {
+fn token_of(request: &Request) -> Option<FencingToken> {
     match request {
         Request::Acquire { proposal, .. } => Some(*proposal),
         Request::Raise { token, .. }
@@ -190,12 +193,12 @@ impl Terms {
         }
     }
 
-    fn of(request: &Request, notices: Notices) -> Self {
-        let mut terms = Self::new(operation(request));
+    fn of(request: &Request, notices: NoticeMode) -> Self {
+        let mut terms = Self::new(operation_name(request));
         terms.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
         // The usual release uses none, and must equal `Terms::RELEASE`, where `remember` is zero.
-        if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys(request)) {
+        if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys_of(request)) {
             terms.remember = claim.remember();
         }
         match request {
@@ -208,7 +211,7 @@ impl Terms {
             Request::Extend { ttl, .. } | Request::Heal { ttl, .. } => terms.ttl = *ttl,
             Request::Release { keep, notify, .. } => {
                 terms.ttl = *keep;
-                terms.notify = *notify && notices == Notices::Published;
+                terms.notify = *notify && notices == NoticeMode::Published;
             }
             Request::Raise { .. } | Request::Inspect { .. } | Request::Info { .. } => {}
         }
@@ -232,7 +235,7 @@ impl fmt::Display for Terms {
 }
 
 /// Returns the name of the operation that applies `request`.
-fn operation(request: &Request) -> &'static str {
+fn operation_name(request: &Request) -> &'static str {
     let is_reader = request.claim().is_some_and(|claim| claim.is_shared());
     match request {
         Request::Acquire { .. } if is_reader => "join",

@@ -13,7 +13,7 @@ use crate::node::connection::CallError;
 use crate::protocol::fencing::hash_tag;
 
 /// The number of slots of a cluster.
-pub(super) const SLOTS: u16 = 16_384;
+pub(super) const SLOT_COUNT: u16 = 16_384;
 
 /// Sends `command` through a caller's client for a cluster. Retries it only after errors which
 /// prove that it has not run: its slot has moved, or the shard lacks the script.
@@ -21,19 +21,22 @@ pub(super) async fn send(
     mut cluster: impl ConnectionLike,
     command: Cmd,
 ) -> Result<Value, CallError> {
-    let mut response = run(&mut cluster, &command).await;
-    if code(&response) == Some("MOVED") {
+    let mut response = send_to_shard(&mut cluster, &command).await;
+    if error_code(&response) == Some("MOVED") {
         // Retry once after `MOVED`. The cluster client reloads its slot map first, so the retry
         // goes to the right shard.
-        response = run(&mut cluster, &command).await;
+        response = send_to_shard(&mut cluster, &command).await;
     }
     response.map_err(|error| call_error(&error, &command))
 }
 
 /// Sends `command`, and loads the script if the shard lacks it.
-pub(super) async fn run(shard: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
-    let response = ask(shard, command).await;
-    if code(&response) == Some("NOSCRIPT") {
+pub(super) async fn send_to_shard(
+    shard: &mut impl ConnectionLike,
+    command: &Cmd,
+) -> RedisResult<Value> {
+    let response = query(shard, command).await;
+    if error_code(&response) == Some("NOSCRIPT") {
         return Box::pin(load_and_retry(shard, command)).await;
     }
     response
@@ -55,34 +58,40 @@ pub(super) fn call_error(error: &RedisError, command: &Cmd) -> CallError {
     }
 }
 
-pub(super) fn slots_question() -> Cmd {
+pub(super) fn slots_command() -> Cmd {
     redis::cmd("CLUSTER").arg("SLOTS").clone()
 }
 
 /// Finds out whether a caller's client leads to several shards. No request waits for that, because
 /// the client may ask a server that hangs.
-pub(super) async fn count_shards(mut cluster: impl ConnectionLike, is_sharded: Arc<AtomicBool>) {
-    let Ok(Value::Array(ranges)) = ask(&mut cluster, &slots_question()).await else {
+pub(super) async fn detect_sharding(mut cluster: impl ConnectionLike, is_sharded: Arc<AtomicBool>) {
+    let Ok(Value::Array(ranges)) = query(&mut cluster, &slots_command()).await else {
         return;
     };
-    let mut primaries = ranges.iter().filter_map(|it| it.as_sequence()?.get(2));
+    let mut primaries = ranges
+        .iter()
+        .filter_map(|range| range.as_sequence()?.get(2));
     let first = primaries.next();
-    is_sharded.store(primaries.any(|it| Some(it) != first), Ordering::Relaxed);
+    is_sharded.store(
+        primaries.any(|primary| Some(primary) != first),
+        Ordering::Relaxed,
+    );
 }
 
 /// Returns the slot of a call of a script. Its first key follows the script and the number of keys.
 pub(super) fn slot_of(command: &Cmd) -> Option<u16> {
-    let key = word(command, 3).filter(|_| matches!(word(command, 0), Some("EVALSHA" | "EVAL")));
-    key.map(slot)
+    let key = argument_at(command, 3)
+        .filter(|_| matches!(argument_at(command, 0), Some("EVALSHA" | "EVAL")));
+    key.map(key_slot)
 }
 
 #[cfg(feature = "cluster")]
 pub(super) fn loads_script(command: &Cmd) -> bool {
-    word(command, 0) == Some("SCRIPT")
+    argument_at(command, 0) == Some("SCRIPT")
 }
 
-fn word(command: &Cmd, place: usize) -> Option<&str> {
-    match command.args_iter().nth(place)? {
+fn argument_at(command: &Cmd, index: usize) -> Option<&str> {
+    match command.args_iter().nth(index)? {
         Arg::Simple(word) => str::from_utf8(word).ok(),
         _ => None,
     }
@@ -90,7 +99,7 @@ fn word(command: &Cmd, place: usize) -> Option<&str> {
 
 /// Returns the slot of `key`: CRC-16/XMODEM of its hash tag, modulo 16,384
 /// (<https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#key-distribution-model>).
-fn slot(key: &str) -> u16 {
+fn key_slot(key: &str) -> u16 {
     let mut crc = 0_u16;
     for byte in hash_tag(key).unwrap_or(key).bytes() {
         crc ^= u16::from(byte) << 8;
@@ -99,20 +108,20 @@ fn slot(key: &str) -> u16 {
             crc = (crc << 1) ^ if has_carry { 0x1021 } else { 0 };
         }
     }
-    crc % SLOTS
+    crc % SLOT_COUNT
 }
 
 /// Prefers `EVAL`, because a caller's client sends `SCRIPT LOAD` to every server, and waits for all
 /// of them.
 async fn load_and_retry(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
-    match ask(cluster, &script::with_source(command)).await {
+    match query(cluster, &script::to_eval(command)).await {
         Err(error) if errors::node_error(&error, None, true).is_lasting() => {
             // Fall back to `SCRIPT LOAD`, because the user may not run `EVAL`. Report a failed load
             // only if the script is still missing: the load may fail on another shard and succeed
             // on this one.
-            let loaded = ask(cluster, &script::load()).await;
-            let response = ask(cluster, command).await;
-            if code(&response) == Some("NOSCRIPT") {
+            let loaded = query(cluster, &script::load_command()).await;
+            let response = query(cluster, command).await;
+            if error_code(&response) == Some("NOSCRIPT") {
                 loaded?;
             }
             response
@@ -121,10 +130,10 @@ async fn load_and_retry(cluster: &mut impl ConnectionLike, command: &Cmd) -> Red
     }
 }
 
-async fn ask(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
+async fn query(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
     cluster.req_packed_command(command).await?.extract_error()
 }
 
-fn code(response: &RedisResult<Value>) -> Option<&str> {
+fn error_code(response: &RedisResult<Value>) -> Option<&str> {
     response.as_ref().err().and_then(RedisError::code)
 }

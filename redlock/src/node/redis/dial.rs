@@ -21,39 +21,39 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use super::errors;
-use super::socket::{Reset, Socket};
-use super::threads::Threads;
+use super::socket::{ResetFlag, ResettableSocket};
+use super::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
-use super::tls::{self, Tls};
+use super::tls::{self, TlsSettings};
 use crate::error::Cause;
 use crate::node::Peers;
 use crate::node::connection::{Progress, Step};
 
 /// Opens the connections of one node.
 pub(super) struct Dialer {
-    threads: Threads,
+    threads: BlockingThreads,
     /// The settings of the node's manager, once it has one.
     peers: Mutex<Option<Peers>>,
     #[cfg(feature = "tls-no-provider")]
-    pub(super) tls: Tls,
+    pub(super) tls: TlsSettings,
 }
 
 /// An open connection.
-pub(super) struct Link {
+pub(super) struct OpenConnection {
     pub(super) connection: MultiplexedConnection,
     /// The task that reads and writes the socket. Dropping it closes the socket.
     pub(super) driver: JoinSet<()>,
     /// Has no effect on a Unix socket, or on a connection that the redis crate has opened.
-    pub(super) reset: Reset,
+    pub(super) reset: ResetFlag,
 }
 
 impl Dialer {
     pub(super) fn new() -> Self {
         Self {
-            threads: Threads::new(),
+            threads: BlockingThreads::new(),
             peers: Mutex::new(None),
             #[cfg(feature = "tls-no-provider")]
-            tls: Tls::default(),
+            tls: TlsSettings::default(),
         }
     }
 
@@ -77,11 +77,11 @@ impl Dialer {
     }
 
     #[cfg(feature = "sentinel")]
-    pub(super) fn has_short_guard(&self) -> bool {
+    pub(super) fn has_short_restart_guard(&self) -> bool {
         self.peers
             .lock()
             .as_ref()
-            .is_some_and(Peers::has_short_guard)
+            .is_some_and(Peers::has_short_restart_guard)
     }
 
     /// Whether the server's certificate is not checked.
@@ -98,7 +98,7 @@ impl Dialer {
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
         progress: &Progress,
-    ) -> RedisResult<Link> {
+    ) -> RedisResult<OpenConnection> {
         match self
             .connect_once(info.clone(), config.clone(), progress)
             .await
@@ -108,7 +108,7 @@ impl Dialer {
             Err(error)
                 if error.kind() == ErrorKind::AuthenticationFailed && error.detail().is_none() =>
             {
-                let retried = Box::pin(self.log_in_by_hand(info, config, progress)).await;
+                let retried = Box::pin(self.try_auth_separately(info, config, progress)).await;
                 match retried {
                     Err(reason)
                         if reason.is_io_error() || errors::cause(&reason) == Cause::NotReady =>
@@ -129,7 +129,7 @@ impl Dialer {
     }
 
     /// Sends `AUTH` over a connection that is closed afterwards.
-    async fn log_in_by_hand(
+    async fn try_auth_separately(
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
@@ -148,12 +148,12 @@ impl Dialer {
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
         progress: &Progress,
-    ) -> RedisResult<Link> {
-        let settings = tuned(info.tcp_settings());
+    ) -> RedisResult<OpenConnection> {
+        let settings = with_tcp_defaults(info.tcp_settings());
         let info = info.set_tcp_settings(settings);
         match info.addr() {
             ConnectionAddr::Tcp(host, port) => {
-                let stream = self.open(host, *port, &info, progress).await?;
+                let stream = self.open_socket(host, *port, &info, progress).await?;
                 let reset = stream.reset.clone();
                 log_in(stream, reset, &info, config, progress).await
             }
@@ -161,46 +161,46 @@ impl Dialer {
             ConnectionAddr::TcpTls { host, port, .. } => {
                 self.tls.reload(&self.threads).await;
                 let Some(connector) = self.tls.connector(info.addr())? else {
-                    tls::provider::install()?;
-                    progress.begin(Step::Delegated);
-                    return self.delegate(info, config).await;
+                    tls::provider::install_provider()?;
+                    progress.start_step(Step::Delegated);
+                    return self.connect_via_redis_crate(info, config).await;
                 };
                 let name = tls::server_name(host)?;
-                let stream = self.open(host, *port, &info, progress).await?;
-                progress.begin(Step::Handshake);
+                let stream = self.open_socket(host, *port, &info, progress).await?;
+                progress.start_step(Step::TlsHandshake);
                 let reset = stream.reset.clone();
                 let stream = connector.connect(name, stream).await?;
                 log_in(stream, reset, &info, config, progress).await
             }
             #[cfg(unix)]
             ConnectionAddr::Unix(path) => {
-                progress.begin(Step::Socket);
+                progress.start_step(Step::Socket);
                 let stream = tokio::net::UnixStream::connect(path).await?;
-                log_in(stream, Reset::default(), &info, config, progress).await
+                log_in(stream, ResetFlag::default(), &info, config, progress).await
             }
-            _ => self.delegate(info, config).await,
+            _ => self.connect_via_redis_crate(info, config).await,
         }
     }
 
     /// Connects to all addresses of `host` at once, because some may be silent. The first one wins.
-    async fn open(
+    async fn open_socket(
         &self,
         host: &str,
         port: u16,
         info: &ConnectionInfo,
         progress: &Progress,
-    ) -> io::Result<Socket> {
-        progress.begin(Step::Lookup);
+    ) -> io::Result<ResettableSocket> {
+        progress.start_step(Step::Lookup);
         let addresses = self.resolve(host, port).await?;
         if addresses.is_empty() {
             return Err(io::Error::other("the host name has no address"));
         }
-        progress.begin(Step::Socket);
+        progress.start_step(Step::Socket);
         let connect = |address| Box::pin(TcpStream::connect(address));
         let (stream, _slower) = select_ok(addresses.into_iter().map(connect)).await?;
-        apply(info.tcp_settings(), &stream)?;
-        let reset = Reset::default();
-        Ok(Socket { stream, reset })
+        apply_tcp_settings(info.tcp_settings(), &stream)?;
+        let reset = ResetFlag::default();
+        Ok(ResettableSocket { stream, reset })
     }
 
     async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
@@ -213,32 +213,32 @@ impl Dialer {
     }
 
     /// Lets the redis crate connect, because only it can read the TLS settings of its clients.
-    async fn delegate(
+    async fn connect_via_redis_crate(
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
-    ) -> RedisResult<Link> {
+    ) -> RedisResult<OpenConnection> {
         let client = redis::Client::open(info)?;
-        let config = config.set_dns_resolver(OnThisThread);
+        let config = config.set_dns_resolver(BlockingResolver);
         let connecting = self.threads.run(async move || {
             client
                 .get_multiplexed_async_connection_with_config(&config)
                 .await
         });
-        Ok(Link {
+        Ok(OpenConnection {
             connection: connecting.await??,
             // `driver` holds the I/O task of a connection that we open ourselves. Leave it empty
             // here, because the redis crate has opened this connection and owns its task.
             driver: JoinSet::new(),
-            reset: Reset::default(),
+            reset: ResetFlag::default(),
         })
     }
 }
 
-/// Looks up names on the calling thread, which is one of the bounded [`Threads`].
-struct OnThisThread;
+/// Looks up names on the calling thread, which is one of the bounded [`BlockingThreads`].
+struct BlockingResolver;
 
-impl redis::io::AsyncDNSResolver for OnThisThread {
+impl redis::io::AsyncDNSResolver for BlockingResolver {
     fn resolve<'a, 'b: 'a>(
         &'a self,
         host: &'b str,
@@ -256,17 +256,17 @@ impl redis::io::AsyncDNSResolver for OnThisThread {
 
 async fn log_in(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    reset: Reset,
+    reset: ResetFlag,
     info: &ConnectionInfo,
     config: AsyncConnectionConfig,
     progress: &Progress,
-) -> RedisResult<Link> {
-    progress.begin(Step::Login);
+) -> RedisResult<OpenConnection> {
+    progress.start_step(Step::Login);
     let (connection, driving) =
         MultiplexedConnection::new_with_config(info.redis_settings(), stream, config).await?;
     let mut driver = JoinSet::new();
     driver.spawn(driving);
-    Ok(Link {
+    Ok(OpenConnection {
         connection,
         driver,
         reset,
@@ -275,7 +275,7 @@ async fn log_in(
 
 /// Adds `TCP_NODELAY`, and keep-alive probes unless `settings` has its own. The probes keep idle
 /// connections open in firewalls, and detect a broken connection before a lock needs it.
-fn tuned(settings: &TcpSettings) -> TcpSettings {
+fn with_tcp_defaults(settings: &TcpSettings) -> TcpSettings {
     let probes = TcpKeepalive::new()
         .with_time(Duration::from_secs(10))
         .with_interval(Duration::from_secs(3));
@@ -290,7 +290,7 @@ fn tuned(settings: &TcpSettings) -> TcpSettings {
     settings.clone().set_nodelay(true).set_keepalive(probes)
 }
 
-fn apply(settings: &TcpSettings, stream: &TcpStream) -> io::Result<()> {
+fn apply_tcp_settings(settings: &TcpSettings, stream: &TcpStream) -> io::Result<()> {
     let socket = SockRef::from(stream);
     if let Some(probes) = settings.keepalive() {
         socket.set_tcp_keepalive(probes)?;
@@ -311,7 +311,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
         let stream = stream.unwrap();
-        apply(&tuned(&TcpSettings::default()), &stream).unwrap();
+        apply_tcp_settings(&with_tcp_defaults(&TcpSettings::default()), &stream).unwrap();
         assert!(stream.nodelay().unwrap());
         assert!(SockRef::from(&stream).keepalive().unwrap());
     }

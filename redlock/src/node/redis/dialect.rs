@@ -5,7 +5,7 @@ use redis::{
 };
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::dial::{Dialer, Link};
+use super::dial::{Dialer, OpenConnection};
 use super::errors;
 use crate::error::Cause;
 use crate::node::connection::{Progress, Step};
@@ -22,27 +22,27 @@ pub(super) enum Dialect {
 }
 
 /// The way to one server.
-pub(super) struct Login<'a> {
+pub(super) struct ProtocolNegotiator<'a> {
     pub(super) dialer: &'a Dialer,
     pub(super) info: &'a ConnectionInfo,
     pub(super) config: AsyncConnectionConfig,
     pub(super) progress: &'a Progress,
 }
 
-impl Login<'_> {
+impl ProtocolNegotiator<'_> {
     /// Connects with RESP3 and sends its notices to `notices`. Falls back to RESP2.
     pub(super) async fn connect(
         &self,
         notices: UnboundedSender<PushInfo>,
-    ) -> RedisResult<(Link, Dialect)> {
+    ) -> RedisResult<(OpenConnection, Dialect)> {
         let config = self.config.clone().set_push_sender(notices);
-        let first = match self.speak(ProtocolVersion::RESP3, config).await {
+        let first = match self.connect_with(ProtocolVersion::RESP3, config).await {
             Ok(link) => return Ok((link, Dialect::Resp3)),
             Err(first) => first,
         };
         if first.is_io_error() {
             if self.progress.current() == Step::Login && self.closes_at_info().await {
-                return Ok((self.speak_resp2().await?, Dialect::KeysOnly));
+                return Ok((self.connect_resp2().await?, Dialect::KeysOnly));
             }
             return Err(first);
         }
@@ -51,7 +51,7 @@ impl Login<'_> {
         if first.kind() == ErrorKind::Parse || errors::cause(&first) == Cause::NotReady {
             return Err(first);
         }
-        match self.speak_resp2().await {
+        match self.connect_resp2().await {
             Ok(link) => Ok((link, Dialect::Resp2)),
             // Both logins have failed. If both errors are about the credentials, return the RESP3
             // error, because only that one has the server's own message. Otherwise return the RESP2
@@ -70,7 +70,7 @@ impl Login<'_> {
     /// Whether one connection responds to `PING`, and is then closed at `INFO`. A failed `HELLO` is
     /// not enough to give up `INFO`, on which the restart guard depends.
     async fn closes_at_info(&self) -> bool {
-        let Ok(mut link) = self.speak_resp2().await else {
+        let Ok(mut link) = self.connect_resp2().await else {
             return false;
         };
         let mut ask = async |name| link.connection.send_packed_command(&redis::cmd(name)).await;
@@ -79,16 +79,16 @@ impl Login<'_> {
             && ask("INFO").await.is_err_and(|error| error.is_io_error())
     }
 
-    async fn speak_resp2(&self) -> RedisResult<Link> {
-        self.speak(ProtocolVersion::RESP2, self.config.clone())
+    async fn connect_resp2(&self) -> RedisResult<OpenConnection> {
+        self.connect_with(ProtocolVersion::RESP2, self.config.clone())
             .await
     }
 
-    async fn speak(
+    async fn connect_with(
         &self,
         protocol: ProtocolVersion,
         config: AsyncConnectionConfig,
-    ) -> RedisResult<Link> {
+    ) -> RedisResult<OpenConnection> {
         // Skip `CLIENT SETINFO`, which some services reject. The redis crate would also send it
         // right behind the login, and read all responses before checking any. If a server rejected
         // the login and hung up, we would see "connection closed" instead of its reason.

@@ -8,13 +8,13 @@ use super::url::without_secret;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{CallError, Step};
 
-/// Classifies the error of a whole call. After `MOVED`, a connection that `routes` finds the right
-/// server next time.
-pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
-    let failure = node_error(error, None, routes);
+/// Classifies the error of a whole call. After `MOVED`, a connection that `is_routed` finds the
+/// right server next time.
+pub(super) fn call_error(error: &RedisError, is_routed: bool) -> CallError {
+    let failure = node_error(error, None, is_routed);
     match error.code() {
         Some("NOSCRIPT") => CallError::UnknownScript,
-        _ if error.is_io_error() || is_cut_off(error) || error.is_unrecoverable_error() => {
+        _ if error.is_io_error() || is_truncated(error) || error.is_unrecoverable_error() => {
             CallError::Broken(failure)
         }
         _ => CallError::Rejected(failure),
@@ -32,13 +32,13 @@ pub(super) fn cluster_error(error: &RedisError) -> CallError {
 }
 
 /// Whether the connection was closed in the middle of a response. The next connection may work.
-fn is_cut_off(error: &RedisError) -> bool {
+fn is_truncated(error: &RedisError) -> bool {
     error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
 }
 
 /// Converts `error`, and removes `secret` from its text.
-pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool) -> NodeError {
-    if is_cut_off(error) {
+pub(super) fn node_error(error: &RedisError, secret: Option<&str>, is_routed: bool) -> NodeError {
+    if is_truncated(error) {
         return NodeError::new(Cause::Refused, "a response was cut off");
     }
     let text = without_secret(&error.to_string(), secret);
@@ -46,10 +46,10 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool)
         _ if is_cross_slot(error) => {
             Some("on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`")
         }
-        Some("MOVED") if !routes => Some("the server is only one part of a cluster"),
+        Some("MOVED") if !is_routed => Some("the server is only one part of a cluster"),
         _ => None,
     };
-    let mut failure = with_words(cause(error), text);
+    let mut failure = server_error(cause(error), text);
     if let Some(advice) = advice {
         failure = failure.with_advice(advice);
     }
@@ -58,7 +58,9 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool)
     }
     // Mark the error as lasting if the server has applied nothing and a retry would fail in the
     // same way.
-    let is_lasting = advice.is_some() || error.kind() == ErrorKind::Parse || says(error, &NEVER);
+    let is_lasting = advice.is_some()
+        || error.kind() == ErrorKind::Parse
+        || mentions_any(error, &PERMANENT_ERROR_TEXTS);
     if is_lasting {
         failure.into_lasting()
     } else {
@@ -68,7 +70,7 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool)
 
 /// Whether the keys of a call are in several slots. Some services say so after the code `ERR`.
 fn is_cross_slot(error: &RedisError) -> bool {
-    says(error, &["crossslot", "same slot"])
+    mentions_any(error, &["crossslot", "same slot"])
 }
 
 /// Whether the slot of a call is being moved, and its shard lacks some of the call's keys.
@@ -78,14 +80,14 @@ pub(super) fn is_slot_moving(error: &RedisError) -> bool {
 
 /// Rejections without a code of their own that end by themselves: too many clients, and a proxy
 /// without its server.
-const NOT_NOW: [&str; 3] = [
+const TEMPORARY_ERROR_TEXTS: [&str; 3] = [
     "max number of clients",
     "no upstream host",
     "upstream failure",
 ];
 
 /// How twemproxy says that it cannot reach its server, after the code `ERR`.
-const NO_SERVER: [&str; 4] = [
+const PROXY_OUTAGE_TEXTS: [&str; 4] = [
     "connection refused",
     "connection reset",
     "connection timed out",
@@ -93,7 +95,7 @@ const NO_SERVER: [&str; 4] = [
 ];
 
 /// Rejections that stay: the server or a proxy lacks a command, or the database that the URL names.
-const NEVER: [&str; 4] = [
+const PERMANENT_ERROR_TEXTS: [&str; 4] = [
     "unknown command",
     "unsupported command",
     "db index is out of range",
@@ -101,7 +103,7 @@ const NEVER: [&str; 4] = [
 ];
 
 /// Whether a rejection contains one of `texts`. The client library takes the first word for a code.
-fn says(error: &RedisError, texts: &[&str]) -> bool {
+fn mentions_any(error: &RedisError, texts: &[&str]) -> bool {
     let words = format!(
         "{} {}",
         error.code().unwrap_or_default(),
@@ -114,8 +116,10 @@ fn says(error: &RedisError, texts: &[&str]) -> bool {
 pub(super) fn cause(error: &RedisError) -> Cause {
     match error.code().and_then(cause_of_code) {
         Some(cause) => cause,
-        None if says(error, &NOT_NOW) => Cause::NotReady,
-        None if error.code() == Some("ERR") && says(error, &NO_SERVER) => Cause::NotReady,
+        None if mentions_any(error, &TEMPORARY_ERROR_TEXTS) => Cause::NotReady,
+        None if error.code() == Some("ERR") && mentions_any(error, &PROXY_OUTAGE_TEXTS) => {
+            Cause::NotReady
+        }
         None if error.kind() == ErrorKind::AuthenticationFailed => Cause::Auth,
         None if error.is_timeout() => Cause::Timeout,
         None if error.is_io_error() || error.is_connection_refusal() => Cause::Refused,
@@ -124,7 +128,8 @@ pub(super) fn cause(error: &RedisError) -> Cause {
 }
 
 /// Words with which servers reject a command of the script that the user may not run.
-const NOT_PERMITTED: [&str; 2] = ["The user executing the script", "ACL failure in script"];
+const SCRIPT_ACL_ERROR_TEXTS: [&str; 2] =
+    ["The user executing the script", "ACL failure in script"];
 
 /// Classifies the error of one operation in a call.
 pub(super) fn operation_error(text: &str) -> NodeError {
@@ -136,12 +141,15 @@ pub(super) fn operation_error(text: &str) -> NodeError {
         .map_or(text, |(_line, rest)| rest.trim_start_matches('-'))
         .replace("\r\n", "");
     let words = text.trim_start_matches("ERR ");
-    if NOT_PERMITTED.iter().any(|start| words.starts_with(start)) {
-        return with_words(Cause::Auth, text);
+    if SCRIPT_ACL_ERROR_TEXTS
+        .iter()
+        .any(|start| words.starts_with(start))
+    {
+        return server_error(Cause::Auth, text);
     }
     let is_unknown = words.starts_with("Unknown ") || words.starts_with("unknown command");
     let cause = text.split(' ').next().and_then(cause_of_code);
-    let error = with_words(cause.unwrap_or(Cause::Protocol), text);
+    let error = server_error(cause.unwrap_or(Cause::Protocol), text);
     if is_unknown {
         error.into_lasting()
     } else {
@@ -164,7 +172,7 @@ fn cause_of_code(code: &str) -> Option<Cause> {
 }
 
 /// Words with which servers reject a request, and the kind of failure that each stands for.
-const KINDS: [(&str, FailureKind); 4] = [
+const KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
     ("permissions to access", FailureKind::ForbiddenKey),
     ("no permissions to run", FailureKind::ForbiddenCommand),
     ("unknown command", FailureKind::UnknownCommand),
@@ -172,51 +180,53 @@ const KINDS: [(&str, FailureKind); 4] = [
 ];
 
 /// Returns a failure with the words of a server.
-fn with_words(cause: Cause, text: String) -> NodeError {
-    let known = KINDS.iter().find(|(words, _)| text.contains(words));
+fn server_error(cause: Cause, text: String) -> NodeError {
+    let known = KINDS_BY_TEXT.iter().find(|(words, _)| text.contains(words));
     let kind = known.map_or(FailureKind::Other, |(_, kind)| *kind);
     NodeError::new(cause, text).with_kind(kind)
 }
 
-const MAKE_CERTIFICATE: &str = "the server needs a certificate that carries its name and is not \
+const NEW_CERTIFICATE_ADVICE: &str = "the server needs a certificate that carries its name and is not \
     a CA certificate: `openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
     -subj /CN=HOST -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST` (or \
     IP:ADDRESS); `#insecure` at the end of the URL skips the check";
-const TRUST: &str = "pass the server's CA certificate in SSL_CERT_FILE, or with --cacert \
+const TRUST_CA_ADVICE: &str = "pass the server's CA certificate in SSL_CERT_FILE, or with --cacert \
     (`RedisNode::open_with_tls`); `#insecure` at the end of the URL skips the check";
-const IDENTIFY: &str = "the server requires a client certificate that it trusts; pass --cert and \
+const CLIENT_CERTIFICATE_ADVICE: &str = "the server requires a client certificate that it trusts; pass --cert and \
     --key (`RedisNode::open_with_tls`)";
-const WITHOUT_TLS: &str = "if the port has no TLS, write redis://";
-const WITH_TLS: &str = "if the port expects TLS, write rediss://";
+const PLAIN_URL_ADVICE: &str = "if the port has no TLS, write redis://";
+const TLS_URL_ADVICE: &str = "if the port expects TLS, write rediss://";
 
-const WRONG_NAME: &str = "not valid for name";
+const WRONG_NAME_TEXT: &str = "not valid for name";
 
 /// Words in errors of TLS that only a change of settings ends, each with its advice. The redis
 /// crate passes on some of these errors as text only.
-const LASTING: [(&str, &str); 8] = [
-    ("CaUsedAsEndEntity", MAKE_CERTIFICATE),
-    ("UnsupportedCertVersion", MAKE_CERTIFICATE),
-    (WRONG_NAME, MAKE_CERTIFICATE),
-    ("invalid peer certificate", TRUST),
-    ("alert: CertificateRequired", IDENTIFY),
-    ("alert: BadCertificate", IDENTIFY),
-    ("alert: UnknownCA", IDENTIFY),
-    ("received corrupt message", WITHOUT_TLS),
+const TLS_ADVICE_BY_TEXT: [(&str, &str); 8] = [
+    ("CaUsedAsEndEntity", NEW_CERTIFICATE_ADVICE),
+    ("UnsupportedCertVersion", NEW_CERTIFICATE_ADVICE),
+    (WRONG_NAME_TEXT, NEW_CERTIFICATE_ADVICE),
+    ("invalid peer certificate", TRUST_CA_ADVICE),
+    ("alert: CertificateRequired", CLIENT_CERTIFICATE_ADVICE),
+    ("alert: BadCertificate", CLIENT_CERTIFICATE_ADVICE),
+    ("alert: UnknownCA", CLIENT_CERTIFICATE_ADVICE),
+    ("received corrupt message", PLAIN_URL_ADVICE),
 ];
 
 /// Returns `failure` as a lasting one, if `error` shows that connecting needs other settings, such
 /// as a certificate or a crypto provider.
-fn wrong_settings(failure: &NodeError, error: &RedisError) -> Option<NodeError> {
+fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeError> {
     if error.kind() == ErrorKind::InvalidClientConfig {
         return Some(failure.clone().into_lasting());
     }
     let text = error.to_string();
-    let (_, advice) = LASTING.iter().find(|(words, _)| text.contains(words))?;
+    let (_, advice) = TLS_ADVICE_BY_TEXT
+        .iter()
+        .find(|(words, _)| text.contains(words))?;
     Some(failure.clone().with_advice(advice).into_lasting())
 }
 
 /// Adds advice to `failure`, which stands for `error` in `step` of connecting to `address`.
-pub(super) fn explain_connecting(
+pub(super) fn with_connect_advice(
     failure: NodeError,
     error: &RedisError,
     step: Step,
@@ -229,17 +239,17 @@ pub(super) fn explain_connecting(
     }
     // Give no advice about TLS if a response was cut off. The server has begun to respond, so the
     // URL's scheme is right.
-    if is_cut_off(error) {
+    if is_truncated(error) {
         return failure;
     }
-    if let Some(failure) = wrong_settings(&failure, error) {
+    if let Some(failure) = as_settings_error(&failure, error) {
         return failure;
     }
     let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
     match (address, step) {
-        (ConnectionAddr::Tcp(..), Step::Login) if was_cut => failure.with_advice(WITH_TLS),
+        (ConnectionAddr::Tcp(..), Step::Login) if was_cut => failure.with_advice(TLS_URL_ADVICE),
         #[cfg(feature = "tls-no-provider")]
-        (_, Step::Handshake) if was_cut => failure.with_advice(WITHOUT_TLS),
+        (_, Step::TlsHandshake) if was_cut => failure.with_advice(PLAIN_URL_ADVICE),
         (ConnectionAddr::TcpTls { .. }, Step::Login) if error.is_io_error() => {
             failure.with_advice("the server may require a client certificate")
         }
@@ -249,10 +259,10 @@ pub(super) fn explain_connecting(
 
 /// Words with which a server says that it is no part of a cluster.
 #[cfg(feature = "cluster")]
-const NO_CLUSTER: [&str; 2] = ["cluster support disabled", "unknown command"];
+const NOT_A_CLUSTER_TEXTS: [&str; 2] = ["cluster support disabled", "unknown command"];
 
 #[cfg(feature = "cluster")]
-const ANNOUNCE_NAMES: &str = "if the certificates have host names, use those names in the URL, \
+const ANNOUNCE_NAMES_ADVICE: &str = "if the certificates have host names, use those names in the URL, \
     and make each server announce its name: set cluster-announce-hostname, and \
     cluster-preferred-endpoint-type hostname";
 
@@ -264,13 +274,13 @@ fn has_ip_address(address: &ConnectionAddr) -> bool {
 /// Converts the error with which a `host` of a cluster has rejected the connection, or the question
 /// for its slots.
 #[cfg(feature = "cluster")]
-pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
+pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
     // The redis crate gives every rejection of `AUTH` this kind, even one that says "not now".
     if error.kind() == ErrorKind::AuthenticationFailed && cause(error) != Cause::NotReady {
         return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
     }
     let failure = node_error(error, host.redis_settings().password(), true).into_unsent();
-    if says(error, &NO_CLUSTER) {
+    if mentions_any(error, &NOT_A_CLUSTER_TEXTS) {
         let advice = "the server is not part of a cluster; for a plain server write redis://";
         return failure.with_advice(advice).into_lasting();
     }
@@ -278,15 +288,15 @@ pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::Connection
     // password such as `pass` may occur in the phrases that we look for, and masking would break
     // the match.
     let text = error.to_string();
-    if text.contains(WRONG_NAME) && has_ip_address(host.addr()) {
-        return failure.with_advice(ANNOUNCE_NAMES).into_lasting();
+    if text.contains(WRONG_NAME_TEXT) && has_ip_address(host.addr()) {
+        return failure.with_advice(ANNOUNCE_NAMES_ADVICE).into_lasting();
     }
-    if let Some(failure) = wrong_settings(&failure, error) {
+    if let Some(failure) = as_settings_error(&failure, error) {
         return failure;
     }
     let was_cut = ["reset by peer", "broken pipe"]
         .iter()
-        .any(|it| text.contains(it));
+        .any(|phrase| text.contains(phrase));
     match host.addr() {
         ConnectionAddr::Tcp(..) if was_cut => {
             failure.with_advice("if the port expects TLS, write rediss+cluster://")

@@ -12,10 +12,10 @@ use crate::node::floor::LongCounters;
 ///
 /// A client that does not see the floor relies on its clock. So a failure that passes, such as
 /// `BUSY`, leaves the floor in use.
-pub(super) fn check(
+pub(super) fn check_floor_keys(
     send: &dyn Fn(Cmd) -> Call<Value>,
 ) -> impl Future<Output = Option<LongCounters>> + Send + use<> {
-    let trying = send(call::with_floor_only());
+    let trying = send(call::floor_probe());
     async move {
         let Err(CallError::Rejected(error)) = trying.await else {
             return None;

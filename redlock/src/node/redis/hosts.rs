@@ -18,7 +18,7 @@ pub(super) struct Address {
 
 impl Address {
     /// Returns how to reach this address with the login and the TLS settings of `host`.
-    pub(super) fn like(&self, host: &ConnectionInfo) -> ConnectionInfo {
+    pub(super) fn to_connection_info(&self, host: &ConnectionInfo) -> ConnectionInfo {
         let address = match host.addr() {
             &ConnectionAddr::TcpTls { insecure, .. } => ConnectionAddr::TcpTls {
                 host: self.host.clone(),
@@ -34,37 +34,37 @@ impl Address {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", url::bracketed(&self.host), self.port)
+        write!(f, "{}:{}", url::bracket_ipv6(&self.host), self.port)
     }
 }
 
 /// The error of one server.
-pub(super) struct Failure {
+pub(super) struct HostFailure {
     /// The role and the name of the server.
     server: String,
     error: NodeError,
 }
 
-impl Failure {
+impl HostFailure {
     pub(super) fn new(role: &str, server: &ConnectionInfo, error: NodeError) -> Self {
-        let server = format!("{role} {}", url::name(server.addr()));
+        let server = format!("{role} {}", url::node_name(server.addr()));
         Self { server, error }
     }
 
-    pub(super) fn silent(role: &str, server: &ConnectionInfo) -> Self {
+    pub(super) fn no_response(role: &str, server: &ConnectionInfo) -> Self {
         Self::new(role, server, NodeError::new(Cause::Timeout, "no response"))
     }
 }
 
 /// Returns one error for `failures`. It is lasting if most of them are, so one hung host does not
 /// hide a wrong password.
-pub(super) fn combined(failures: &[Failure]) -> NodeError {
+pub(super) fn combine_failures(failures: &[HostFailure]) -> NodeError {
     let reasons = failures
         .iter()
         .map(|failure| (&failure.server, failure.error.detail()));
     let detail = join_reasons(reasons);
-    let errors = || failures.iter().map(|it| &it.error);
-    let is_lasting = errors().filter(|it| it.is_lasting()).count() >= quorum(failures.len());
+    let errors = || failures.iter().map(|failure| &failure.error);
+    let is_lasting = errors().filter(|error| error.is_lasting()).count() >= quorum(failures.len());
     let typical = errors().find(|error| error.is_lasting() == is_lasting);
     let cause = typical.map_or(Cause::Refused, |error| error.cause().clone());
     let error = NodeError::unsent(cause, detail);

@@ -10,10 +10,10 @@ use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
 
 /// A key that never exists: it is the counter of no name.
-const KEY: &str = "redlock:fence:";
+const PROBE_KEY: &str = "redlock:fence:";
 
 /// The commands that a lock needs, with arguments that change nothing.
-const COMMANDS: [(&str, &[&str]); 5] = [
+const PROBE_COMMANDS: [(&str, &[&str]); 5] = [
     ("get", &[]),
     ("set", &["", "XX"]),
     ("del", &[]),
@@ -22,12 +22,12 @@ const COMMANDS: [(&str, &[&str]); 5] = [
 ];
 
 /// Tries each command with `send`. Returns the error for new locks if one is missing.
-pub(super) fn check(
+pub(super) fn check_commands(
     send: &dyn Fn(Cmd) -> Call<Value>,
 ) -> impl Future<Output = Option<NodeError>> + Send + use<> {
-    let calls = COMMANDS.map(|(name, arguments)| {
+    let calls = PROBE_COMMANDS.map(|(name, arguments)| {
         let mut command = redis::cmd(name);
-        command.arg(KEY).arg(arguments);
+        command.arg(PROBE_KEY).arg(arguments);
         send(command)
     });
     async move {
@@ -37,7 +37,10 @@ pub(super) fn check(
                 Err(CallError::Rejected(error)) => error.kind() == kind,
                 _ => false,
             };
-            let rejected = COMMANDS.iter().zip(&responses).filter(|(_, it)| lacks(it));
+            let rejected = PROBE_COMMANDS
+                .iter()
+                .zip(&responses)
+                .filter(|(_, response)| lacks(response));
             rejected.map(|((name, _), _)| *name).collect()
         };
         let forbidden = lacking(FailureKind::ForbiddenCommand).join(" +");

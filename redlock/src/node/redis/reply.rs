@@ -11,19 +11,19 @@ use crate::node::{KeyState, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
 
 /// The reply that the script leaves out: the request has succeeded as it was asked.
-const USUAL: &Value = &Value::Int(1);
+const SUCCESS_REPLY: &Value = &Value::Int(1);
 
 /// Decodes the response to one call: a reply to each of `requests`.
-pub(super) fn replies(requests: &[Pending], response: &Value) -> Vec<Response> {
+pub(super) fn decode_replies(requests: &[Pending], response: &Value) -> Vec<Response> {
     if let [only] = requests
         && matches!(only.request, Request::Info { .. })
     {
-        return vec![reply(&only.request, response)];
+        return vec![decode_reply(&only.request, response)];
     }
     let Some(values) = script_replies(response, requests.len()) else {
-        return vec![Err(unexpected(response)); requests.len()];
+        return vec![Err(unexpected_response(response)); requests.len()];
     };
-    let reply = |(pending, value): (&Pending, &Value)| reply(&pending.request, value);
+    let reply = |(pending, value): (&Pending, &Value)| decode_reply(&pending.request, value);
     requests.iter().zip(values).map(reply).collect()
 }
 
@@ -36,34 +36,34 @@ fn script_replies(response: &Value, count: usize) -> Option<Vec<&Value>> {
     };
     if let Value::Int(negated) = response {
         let total = usize::try_from(negated.checked_neg()?).ok()?;
-        return (total == count).then(|| vec![USUAL; count]);
+        return (total == count).then(|| vec![SUCCESS_REPLY; count]);
     }
     let (total, unusual) = response.as_sequence()?.split_first()?;
     let (pairs, []) = unusual.as_chunks() else {
         return None;
     };
-    let mut replies = vec![USUAL; count];
+    let mut replies = vec![SUCCESS_REPLY; count];
     for [request, reply] in pairs {
         *replies.get_mut(number(request)?.checked_sub(1)?)? = reply;
     }
     (number(total)? == count).then_some(replies)
 }
 
-fn reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
+fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
     match (request, value) {
         // Decode a list of one element as an error, because no other reply of the script has that
         // form.
-        (_, Value::Array(values)) if values.len() == 1 => Err(rejected(&values[0])),
+        (_, Value::Array(values)) if values.len() == 1 => Err(decode_error(&values[0])),
         (Request::Acquire { proposal, .. }, Value::Int(1)) => {
             Ok(Reply::Granted { token: *proposal })
         }
-        (Request::Acquire { .. }, Value::BulkString(token)) => granted(token, value),
+        (Request::Acquire { .. }, Value::BulkString(token)) => decode_grant(token, value),
         (Request::Acquire { .. }, Value::Array(held)) => match &**held {
             [Value::BulkString(value), Value::Int(left)] => Ok(Reply::Held {
                 value: value.clone(),
-                remaining: remaining(*left),
+                remaining: decode_ttl(*left),
             }),
-            _ => Err(unexpected(value)),
+            _ => Err(unexpected_response(value)),
         },
         (Request::Release { .. }, Value::Int(listeners @ 1..)) => Ok(Reply::Released {
             listeners: usize::try_from(listeners - 1).unwrap_or(usize::MAX),
@@ -78,39 +78,39 @@ fn reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
         (Request::Raise { .. } | Request::Extend { .. } | Request::Heal { .. }, Value::Int(1)) => {
             Ok(Reply::Done)
         }
-        (Request::Inspect { .. }, Value::Array(values)) => key_states(values),
-        (Request::Info { .. }, value) => Ok(Reply::Info(info(value)?.map(Box::new))),
-        (_, value) => Err(unexpected(value)),
+        (Request::Inspect { .. }, Value::Array(values)) => decode_key_states(values),
+        (Request::Info { .. }, value) => Ok(Reply::Info(decode_info(value)?.map(Box::new))),
+        (_, value) => Err(unexpected_response(value)),
     }
 }
 
 /// Decodes the error of one operation in a call.
-fn rejected(text: &Value) -> NodeError {
+fn decode_error(text: &Value) -> NodeError {
     match text {
         Value::BulkString(text) => operation_error(&String::from_utf8_lossy(text)),
-        other => unexpected(other),
+        other => unexpected_response(other),
     }
 }
 
-fn granted(token: &[u8], value: &Value) -> Result<Reply, NodeError> {
+fn decode_grant(token: &[u8], value: &Value) -> Result<Reply, NodeError> {
     let number = std::str::from_utf8(token)
         .ok()
         .and_then(|text| text.parse().ok());
     let token = number
         .and_then(FencingToken::new)
-        .ok_or_else(|| unexpected(value))?;
+        .ok_or_else(|| unexpected_response(value))?;
     Ok(Reply::Granted { token })
 }
 
-fn key_states(values: &[Value]) -> Result<Reply, NodeError> {
+fn decode_key_states(values: &[Value]) -> Result<Reply, NodeError> {
     let state = |pair: &[Value]| match pair {
         [Value::Nil, _] => Ok(KeyState::Free),
         [Value::BulkString(value), Value::Int(left)] => Ok(KeyState::Held {
             value: value.clone(),
-            remaining: remaining(*left),
+            remaining: decode_ttl(*left),
         }),
-        [other, ..] => Err(unexpected(other)),
-        [] => Err(unexpected(&Value::Nil)),
+        [other, ..] => Err(unexpected_response(other)),
+        [] => Err(unexpected_response(&Value::Nil)),
     };
     Ok(Reply::Keys(
         values.chunks(2).map(state).collect::<Result<_, _>>()?,
@@ -118,11 +118,11 @@ fn key_states(values: &[Value]) -> Result<Reply, NodeError> {
 }
 
 /// Decodes PTTL's response, which is negative if the key never expires.
-fn remaining(millis: i64) -> Option<Duration> {
+fn decode_ttl(millis: i64) -> Option<Duration> {
     u64::try_from(millis).ok().map(Duration::from_millis)
 }
 
-fn unexpected(value: &Value) -> NodeError {
+fn unexpected_response(value: &Value) -> NodeError {
     let shown: String = format!("{value:?}").chars().take(100).collect();
     NodeError::new(
         Cause::Protocol,
@@ -132,16 +132,16 @@ fn unexpected(value: &Value) -> NodeError {
 
 /// Decodes `INFO` and the longest `max_ttl` of other clients. `None` if the user may not run
 /// `INFO`.
-pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
+pub(super) fn decode_info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
     let (info, max_ttl) = match value {
         Value::Nil => return Ok(None),
         Value::Array(parts) if parts.len() == 2 => (&parts[0], &parts[1]),
-        other => return Err(unexpected(other)),
+        other => return Err(unexpected_response(other)),
     };
     let text = match info {
         Value::BulkString(text) => String::from_utf8_lossy(text).into_owned(),
         Value::VerbatimString { text, .. } => text.clone(),
-        other => return Err(unexpected(other)),
+        other => return Err(unexpected_response(other)),
     };
     let field = |name: &str| {
         let mut lines = text.lines().filter_map(|line| line.split_once(':'));
@@ -170,23 +170,23 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
         max_memory: field("maxmemory")
             .and_then(|bytes| bytes.parse().ok())
             .filter(|bytes| *bytes > 0),
-        clock_ahead_ms: unix_micros.map(ahead),
-        max_ttl: told(max_ttl),
+        clock_ahead_ms: unix_micros.map(millis_ahead),
+        max_ttl: decode_max_ttl(max_ttl),
         unix_micros,
     }))
 }
 
 /// Decodes the longest `max_ttl` of other clients. `None` if the user may not use its key.
-fn told(value: &Value) -> Option<Duration> {
+fn decode_max_ttl(value: &Value) -> Option<Duration> {
     match (value, script_replies(value, 1).as_deref()) {
         (Value::Nil, _) => None,
-        (_, Some([Value::Int(millis)])) => remaining(*millis),
+        (_, Some([Value::Int(millis)])) => decode_ttl(*millis),
         _ => Some(Duration::ZERO),
     }
 }
 
 /// Returns how many milliseconds `micros`, a Unix time, is ahead of the local clock.
-fn ahead(micros: u64) -> i64 {
+fn millis_ahead(micros: u64) -> i64 {
     let ours = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default();
@@ -200,7 +200,7 @@ mod tests {
 
     fn read(text: &str) -> NodeInfo {
         let text = Value::BulkString(text.as_bytes().to_vec());
-        info(&Value::Array(vec![
+        decode_info(&Value::Array(vec![
             text,
             Value::Array([1, 1, 60_000].map(Value::Int).to_vec()),
         ]))
@@ -257,19 +257,22 @@ mod tests {
             |numbers: &[i64]| Value::Array(numbers.iter().copied().map(Value::Int).collect());
         assert_eq!(
             script_replies(&list(&[3, 2, 0]), 3),
-            Some(vec![USUAL, &Value::Int(0), USUAL])
+            Some(vec![SUCCESS_REPLY, &Value::Int(0), SUCCESS_REPLY])
         );
         for wrong in [&[][..], &[2], &[4], &[3, 2], &[3, 0, 0], &[3, 4, 0]] {
             assert_eq!(script_replies(&list(wrong), 3), None, "{wrong:?}");
         }
-        assert_eq!(script_replies(&Value::Int(-3), 3), Some(vec![USUAL; 3]));
+        assert_eq!(
+            script_replies(&Value::Int(-3), 3),
+            Some(vec![SUCCESS_REPLY; 3])
+        );
         assert_eq!(script_replies(&Value::Int(-2), 3), None);
         assert_eq!(script_replies(&Value::Int(3), 3), None);
     }
 
     #[test]
     fn a_denied_info_reply_parses_as_none_and_a_malformed_one_as_an_error() {
-        assert_eq!(info(&Value::Nil).unwrap(), None);
-        assert!(info(&Value::Int(1)).is_err());
+        assert_eq!(decode_info(&Value::Nil).unwrap(), None);
+        assert!(decode_info(&Value::Int(1)).is_err());
     }
 }

@@ -13,18 +13,24 @@ use crate::error::{Cause, NodeError};
 use crate::protocol::fencing::{COUNTERS, lock_keys_of};
 
 /// How many keys one `SCAN` looks at. That takes a server less than a millisecond.
-const STEP: usize = 500;
+const KEYS_PER_SCAN: usize = 500;
 
 /// Returns the lock keys with `prefix` that exist, over the connection that `opening` gives. The
 /// work runs on the crate's thread like all I/O, and ends when the future is dropped.
 pub(super) async fn held_keys(
     opening: impl Future<Output = Result<RedisSession, NodeError>> + Send + 'static,
     prefix: String,
-    step_limit: Duration,
+    step_timeout: Duration,
 ) -> Result<Vec<String>, NodeError> {
     let (mut sender, receiver) = oneshot::channel();
-    let scanning =
-        async move { scan(within(step_limit, opening).await?, &prefix, step_limit).await };
+    let scanning = async move {
+        scan(
+            with_timeout(step_timeout, opening).await?,
+            &prefix,
+            step_timeout,
+        )
+        .await
+    };
     background::spawn(Clock::System, async move {
         tokio::select! {
             found = scanning => drop(sender.send(found)),
@@ -38,19 +44,20 @@ pub(super) async fn held_keys(
 async fn scan(
     session: RedisSession,
     prefix: &str,
-    step_limit: Duration,
+    step_timeout: Duration,
 ) -> Result<Vec<String>, NodeError> {
     if session.is_routed() {
         let detail = "a whole cluster cannot be scanned";
         return Err(NodeError::unsent(Cause::Protocol, detail).into_lasting());
     }
-    let (pattern, mut cursor, mut held) = (pattern(prefix), 0, Vec::new());
+    let (pattern, mut cursor, mut held) = (counter_pattern(prefix), 0, Vec::new());
     loop {
         let mut step = redis::cmd("SCAN");
         step.arg(cursor).arg("MATCH").arg(&pattern);
-        step.arg("COUNT").arg(STEP);
+        step.arg("COUNT").arg(KEYS_PER_SCAN);
         let asking = session.query(step);
-        let (next, counters): (u64, Vec<Vec<u8>>) = parse(within(step_limit, asking).await?)?;
+        let (next, counters): (u64, Vec<Vec<u8>>) =
+            parse(with_timeout(step_timeout, asking).await?)?;
         let keys: Vec<String> = counters
             .iter()
             .filter_map(|counter| str::from_utf8(counter).ok())
@@ -64,7 +71,10 @@ async fn scan(
             session.query(time_left)
         });
         let asking = try_join_all(asking.collect::<Vec<_>>());
-        for (key, left) in keys.into_iter().zip(within(step_limit, asking).await?) {
+        for (key, left) in keys
+            .into_iter()
+            .zip(with_timeout(step_timeout, asking).await?)
+        {
             // Skip a key whose `PTTL` is negative. That key is gone, or it never expires and so is
             // no lease.
             if parse::<i64>(left)? >= 0 {
@@ -79,7 +89,7 @@ async fn scan(
 }
 
 /// Returns a pattern for the counters of all keys with `prefix`, with or without a brace before it.
-fn pattern(prefix: &str) -> String {
+fn counter_pattern(prefix: &str) -> String {
     let mut pattern = format!("{COUNTERS}*");
     for character in prefix.chars() {
         if "\\*?[]".contains(character) {
@@ -90,12 +100,17 @@ fn pattern(prefix: &str) -> String {
     pattern + "*"
 }
 
-async fn within<T>(
-    step_limit: Duration,
+async fn with_timeout<T>(
+    step_timeout: Duration,
     step: impl Future<Output = Result<T, NodeError>>,
 ) -> Result<T, NodeError> {
-    let silent = |_| NodeError::new(Cause::Timeout, format!("no response within {step_limit:?}"));
-    tokio::time::timeout(step_limit, step)
+    let silent = |_| {
+        NodeError::new(
+            Cause::Timeout,
+            format!("no response within {step_timeout:?}"),
+        )
+    };
+    tokio::time::timeout(step_timeout, step)
         .await
         .map_err(silent)?
 }

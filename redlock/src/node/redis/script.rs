@@ -24,7 +24,7 @@ pub fn script() -> &'static str {
 }
 
 /// Returns the command that loads the script.
-pub(super) fn load() -> Cmd {
+pub(super) fn load_command() -> Cmd {
     let mut command = redis::cmd("SCRIPT");
     command.arg("LOAD").arg(SOURCE.as_str());
     command
@@ -32,7 +32,7 @@ pub(super) fn load() -> Cmd {
 
 /// Returns a command that loads the script by running it without requests. Proxies need its key to
 /// choose a server.
-pub(super) fn load_by_eval() -> Cmd {
+pub(super) fn eval_load_command() -> Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(SOURCE.as_str()).arg(1).arg(MAX_TTL_KEY);
     // An empty plan, and no floor.
@@ -41,7 +41,7 @@ pub(super) fn load_by_eval() -> Cmd {
 }
 
 /// Turns a call by `EVALSHA` into the same call by `EVAL`, which also loads the script.
-pub(super) fn with_source(evalsha: &Cmd) -> Cmd {
+pub(super) fn to_eval(evalsha: &Cmd) -> Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(SOURCE.as_str());
     for argument in evalsha.args_iter().skip(2) {

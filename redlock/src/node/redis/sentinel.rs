@@ -1,7 +1,7 @@
 //! Follows the primary that the Sentinels of a `redis+sentinel://` URL name. proofs.md has the
 //! rules and their proof.
 //!
-//! A task for each Sentinel keeps [asking](question), and puts the latest response on a [board].
+//! A task for each Sentinel keeps [polling](poll), and puts the latest response on a [board].
 //! Each new connection [chooses its server](discovery) from the board. A [follower] then tells the
 //! connection whether the Sentinels still confirm that server. Both count the responses with a
 //! [tally]. Without a majority, the follower checks the server's [replicas] instead.
@@ -14,7 +14,7 @@ mod discovery;
 #[cfg(test)]
 mod fakes;
 mod follower;
-mod question;
+mod poll;
 mod replicas;
 mod tally;
 mod warnings;
@@ -51,14 +51,14 @@ impl Sentinels {
 
     /// Connects to the primary.
     pub(super) async fn connect(&self, progress: &Progress) -> Result<RedisSession, NodeError> {
-        progress.begin(Step::Discovery);
+        progress.start_step(Step::Discovery);
         self.tasks.get_or_init(|| {
-            let ask = |number| question::keep_asking(Arc::clone(&self.board), number);
+            let ask = |number| poll::poll_forever(Arc::clone(&self.board), number);
             let asking = (0..self.board.url.sentinels.len()).map(ask);
             let tasks = asking.filter_map(|task| background::spawn(Clock::System, task));
             tasks.collect()
         });
-        let (mut session, choice) = discovery::choose(&self.board, progress).await?;
+        let (mut session, choice) = discovery::connect_to_primary(&self.board, progress).await?;
         let (primary, following) =
             Follower::start(Arc::clone(&self.board), choice, session.sender());
         session.follow(primary, following);

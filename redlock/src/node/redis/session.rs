@@ -14,10 +14,10 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
-use super::call::{Floor, Notices};
-use super::dial::{Dialer, Link};
-use super::dialect::{Dialect, Login};
-use super::socket::Reset;
+use super::call::{FloorMode, NoticeMode};
+use super::dial::{Dialer, OpenConnection};
+use super::dialect::{Dialect, ProtocolNegotiator};
+use super::socket::ResetFlag;
 use super::{call, errors, floor, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
@@ -25,20 +25,20 @@ use crate::node::primary::Primary;
 use crate::node::{LongCounters, NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
-const CHANNEL: &str = "redlock:released:";
+const RELEASE_CHANNEL_PREFIX: &str = "redlock:released:";
 
 /// Most calls without a response. Beyond this limit, requests wait and then share a call.
-const CALLS: usize = 128;
+const MAX_CALLS_IN_FLIGHT: usize = 128;
 /// Most lock keys in one call. A node runs one script at a time, and this many keys take it less
 /// than a millisecond.
-const KEYS: usize = 256;
+const MAX_KEYS_PER_CALL: usize = 256;
 
 /// Sends one command over a connection.
-pub(super) type Sender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
+pub(super) type CommandSender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
 
 /// One connection to a server, or to a whole cluster.
 pub(super) struct RedisSession {
-    send: Sender,
+    send: CommandSender,
     /// For subscriptions. `None` if the server sends no notices.
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
@@ -60,7 +60,7 @@ pub(super) struct RedisSession {
         expect(dead_code, reason = "it is only dropped")
     )]
     tasks: JoinSet<()>,
-    reset: Reset,
+    reset: ResetFlag,
 }
 
 impl RedisSession {
@@ -72,15 +72,15 @@ impl RedisSession {
         progress: &Progress,
     ) -> Result<Self, NodeError> {
         let (sender, events) = unbounded_channel();
-        let login = Login {
+        let negotiator = ProtocolNegotiator {
             dialer,
             info,
-            config: config(),
+            config: connection_config(),
             progress,
         };
-        let connected = login.connect(sender).await;
+        let connected = negotiator.connect(sender).await;
         let (
-            Link {
+            OpenConnection {
                 connection,
                 driver,
                 reset,
@@ -91,11 +91,11 @@ impl RedisSession {
             let secret = info.redis_settings().password();
             let failure = errors::node_error(&error, secret, false).into_unsent();
             let failure =
-                errors::explain_connecting(failure, &error, progress.current(), info.addr());
-            wrong_server::suspect_sentinel(failure, info.addr())
+                errors::with_connect_advice(failure, &error, progress.current(), info.addr());
+            wrong_server::with_sentinel_advice(failure, info.addr())
         })?;
         Ok(Self {
-            send: sender_over(connection.clone(), info.addr()),
+            send: command_sender(connection.clone(), info.addr()),
             is_routed: false,
             is_sharded: Arc::default(),
             address: Some(info.addr().clone()),
@@ -104,8 +104,8 @@ impl RedisSession {
             publishes: false,
             events,
             limits: CallLimits {
-                calls: CALLS,
-                keys: KEYS,
+                calls: MAX_CALLS_IN_FLIGHT,
+                keys: MAX_KEYS_PER_CALL,
             },
             missing_permission: None,
             without_floor: None,
@@ -126,7 +126,7 @@ impl RedisSession {
         // block the other shards. The limit on pending requests per node still bounds their number.
         let limits = CallLimits {
             calls: usize::MAX,
-            keys: KEYS,
+            keys: MAX_KEYS_PER_CALL,
         };
         let events = unbounded_channel().1;
         let is_sharded = Arc::<AtomicBool>::default();
@@ -146,7 +146,7 @@ impl RedisSession {
             without_floor: Some(LongCounters::Slots),
             primary: None,
             tasks,
-            reset: Reset::default(),
+            reset: ResetFlag::default(),
         }
     }
 
@@ -163,7 +163,7 @@ impl RedisSession {
     }
 
     #[cfg(feature = "sentinel")]
-    pub(super) fn sender(&self) -> Sender {
+    pub(super) fn sender(&self) -> CommandSender {
         Arc::clone(&self.send)
     }
 
@@ -192,16 +192,16 @@ impl RedisSession {
 
 /// Turns off the client's timeouts: after a request was given up, the order on the node would be
 /// unknown.
-pub(super) fn config() -> AsyncConnectionConfig {
+pub(super) fn connection_config() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(None)
         .set_response_timeout(None);
     // Give the buffer room for every open call, so that no call waits to be sent.
-    config.set_pipeline_buffer_size(2 * CALLS)
+    config.set_pipeline_buffer_size(2 * MAX_CALLS_IN_FLIGHT)
 }
 
 /// Sends commands over clones of `connection`.
-fn sender_over(connection: MultiplexedConnection, address: &ConnectionAddr) -> Sender {
+fn command_sender(connection: MultiplexedConnection, address: &ConnectionAddr) -> CommandSender {
     let address = Arc::new(address.clone());
     Arc::new(move |command| {
         let address = Arc::clone(&address);
@@ -227,29 +227,36 @@ fn sender_over(connection: MultiplexedConnection, address: &ConnectionAddr) -> S
 impl Session for RedisSession {
     type RawResponse = Value;
 
-    async fn introduce(
+    async fn handshake(
         &mut self,
         max_ttl: Option<Duration>,
     ) -> Result<Option<NodeInfo>, NodeError> {
         if self.is_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
             // healthy, so each shard gets the script with its first call instead.
-            self.missing_permission = permissions::check(&*self.send).await;
+            self.missing_permission = permissions::check_commands(&*self.send).await;
             return Ok(None);
         }
         let (loaded, info) = match self.dialect {
-            Dialect::KeysOnly => self.greet(script::load_by_eval(), max_ttl).await,
-            Dialect::Resp3 | Dialect::Resp2 => match self.greet(script::load(), max_ttl).await {
-                (loaded, info) if is_never_allowed(&loaded) => {
-                    let (evaluated, later_info) = self.greet(script::load_by_eval(), max_ttl).await;
-                    if is_never_allowed(&evaluated) {
-                        (loaded, info)
-                    } else {
-                        (evaluated, later_info)
+            Dialect::KeysOnly => {
+                self.send_handshake(script::eval_load_command(), max_ttl)
+                    .await
+            }
+            Dialect::Resp3 | Dialect::Resp2 => {
+                match self.send_handshake(script::load_command(), max_ttl).await {
+                    (loaded, info) if is_never_allowed(&loaded) => {
+                        let (evaluated, later_info) = self
+                            .send_handshake(script::eval_load_command(), max_ttl)
+                            .await;
+                        if is_never_allowed(&evaluated) {
+                            (loaded, info)
+                        } else {
+                            (evaluated, later_info)
+                        }
                     }
+                    responses => responses,
                 }
-                responses => responses,
-            },
+            }
         };
         let failed = |error| match error {
             CallError::UnknownScript => {
@@ -265,11 +272,11 @@ impl Session for RedisSession {
         if let Some(address) = &self.address {
             wrong_server::reject_sentinel(&info, address)?;
         }
-        let info = reply::info(&info)?;
+        let info = reply::decode_info(&info)?;
         match (loaded.map_err(failed), &self.address) {
             (Ok(_), _) => Ok(info),
             (Err(error), Some(address)) if info.is_none() => {
-                Err(wrong_server::suspect_sentinel(error, address))
+                Err(wrong_server::with_sentinel_advice(error, address))
             }
             (Err(error), _) => Err(error),
         }
@@ -293,24 +300,24 @@ impl Session for RedisSession {
 
     fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Value> {
         let floor = match self.without_floor {
-            Some(_) => Floor::Unseen,
-            None => time.map_or(Floor::Obeyed, Floor::Raised),
+            Some(_) => FloorMode::Ignored,
+            None => time.map_or(FloorMode::Obeyed, FloorMode::Raised),
         };
         // No client of several shards subscribes, and the cluster would forward each notice to all
         // of its servers.
         let notices = if self.is_sharded.load(Ordering::Relaxed) {
-            Notices::Omitted
+            NoticeMode::Omitted
         } else {
-            Notices::Published
+            NoticeMode::Published
         };
         match requests.first().map(|pending| &pending.request) {
-            Some(Request::Info { max_ttl }) => self.ask_info(*max_ttl),
-            _ => (self.send)(call::call(requests, floor, notices)),
+            Some(Request::Info { max_ttl }) => self.send_info(*max_ttl),
+            _ => (self.send)(call::encode(requests, floor, notices)),
         }
     }
 
-    fn replies(requests: &[Pending], response: Value) -> Vec<Response> {
-        reply::replies(requests, &response)
+    fn decode_replies(requests: &[Pending], response: Value) -> Vec<Response> {
+        reply::decode_replies(requests, &response)
     }
 
     fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Value> {
@@ -324,7 +331,9 @@ impl Session for RedisSession {
         };
         let mut commands = redis::pipe();
         for key in keys {
-            commands.cmd(name).arg(format!("{CHANNEL}{key}"));
+            commands
+                .cmd(name)
+                .arg(format!("{RELEASE_CHANNEL_PREFIX}{key}"));
         }
         let connection = self.subscriber.clone();
         Box::pin(unconstrained(async move {
@@ -340,7 +349,7 @@ impl Session for RedisSession {
         }))
     }
 
-    async fn notice(&mut self) -> Result<Notice, NodeError> {
+    async fn next_notice(&mut self) -> Result<Notice, NodeError> {
         while let Some(PushInfo { kind, data }) = self.events.recv().await {
             let mut data = data.into_iter().map(|value| match value {
                 Value::BulkString(bytes) => bytes,
@@ -348,7 +357,10 @@ impl Session for RedisSession {
                 _ => Vec::new(),
             });
             let channel = String::from_utf8(data.next().unwrap_or_default()).unwrap_or_default();
-            let key = channel.strip_prefix(CHANNEL).unwrap_or_default().to_owned();
+            let key = channel
+                .strip_prefix(RELEASE_CHANNEL_PREFIX)
+                .unwrap_or_default()
+                .to_owned();
             match kind {
                 PushKind::Message => {
                     return Ok(Notice {
@@ -390,12 +402,16 @@ pub(super) fn is_never_allowed(response: &CallResult) -> bool {
 impl RedisSession {
     /// Loads the script with `load`, sends `INFO`, and finds out what the user may do, all in one
     /// round trip. Returns the responses to the first two.
-    async fn greet(&mut self, load: Cmd, max_ttl: Option<Duration>) -> (CallResult, CallResult) {
+    async fn send_handshake(
+        &mut self,
+        load: Cmd,
+        max_ttl: Option<Duration>,
+    ) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
-        let asking = self.ask_info(max_ttl);
-        let checking = permissions::check(&*self.send);
-        let trying = OptionFuture::from(self.try_notices());
-        let checking_floor = floor::check(&*self.send);
+        let asking = self.send_info(max_ttl);
+        let checking = permissions::check_commands(&*self.send);
+        let trying = OptionFuture::from(self.probe_notices());
+        let checking_floor = floor::check_floor_keys(&*self.send);
         let (loaded, info, missing_permission, publishes, without_floor) =
             join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;
@@ -406,11 +422,11 @@ impl RedisSession {
 
     /// Tries whether the user may subscribe and publish, on a channel that belongs to no lock.
     /// `None` if the connection cannot carry notices.
-    fn try_notices(&mut self) -> Option<impl Future<Output = bool> + Send + use<>> {
+    fn probe_notices(&mut self) -> Option<impl Future<Output = bool> + Send + use<>> {
         self.subscriber.as_ref()?;
         let no_key = [String::new()];
         let mut publish = redis::cmd("PUBLISH");
-        publish.arg(CHANNEL).arg("");
+        publish.arg(RELEASE_CHANNEL_PREFIX).arg("");
         let trying = join3(
             self.subscribe(&no_key, true),
             self.subscribe(&no_key, false),
@@ -424,7 +440,7 @@ impl RedisSession {
 
     /// Sends `INFO`, and tells the server the longest lease of this client. The response is nil if
     /// the user may not run `INFO`, or if any server of a cluster could respond.
-    fn ask_info(&self, max_ttl: Option<Duration>) -> Call<Value> {
+    fn send_info(&self, max_ttl: Option<Duration>) -> Call<Value> {
         if self.is_routed() {
             return Box::pin(std::future::ready(Ok(Value::Nil)));
         }
@@ -432,17 +448,18 @@ impl RedisSession {
             Dialect::KeysOnly => Box::pin(std::future::ready(Ok(Value::Nil))),
             Dialect::Resp3 | Dialect::Resp2 => (self.send)(redis::cmd("INFO")),
         };
-        let telling = OptionFuture::from(max_ttl.map(|max_ttl| (self.send)(call::tell(max_ttl))));
+        let reporting =
+            OptionFuture::from(max_ttl.map(|max_ttl| (self.send)(call::report_max_ttl(max_ttl))));
         Box::pin(async move {
-            let (info, told) = join(asking, telling).await;
-            let told = match told {
+            let (info, reported) = join(asking, reporting).await;
+            let reported = match reported {
                 Some(Err(CallError::Rejected(error))) if error.is_lasting() => Value::Nil,
-                told => told.and_then(Result::ok).unwrap_or(Value::Int(0)),
+                reported => reported.and_then(Result::ok).unwrap_or(Value::Int(0)),
             };
             match info {
                 Err(CallError::Rejected(error)) if error.is_lasting() => Ok(Value::Nil),
                 Ok(Value::Nil) => Ok(Value::Nil),
-                info => Ok(Value::Array(vec![info?, told])),
+                info => Ok(Value::Array(vec![info?, reported])),
             }
         })
     }

@@ -14,23 +14,23 @@ use redis::io::tcp::socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-/// A stream that ends with a reset if its [`Reset`] was requested.
-pub(super) struct Socket {
+/// A stream that ends with a reset if its [`ResetFlag`] was requested.
+pub(super) struct ResettableSocket {
     pub(super) stream: TcpStream,
-    pub(super) reset: Reset,
+    pub(super) reset: ResetFlag,
 }
 
-/// Whether a [`Socket`] ends with a reset. Clones share the choice.
+/// Whether a [`ResettableSocket`] ends with a reset. Clones share the choice.
 #[derive(Clone, Default)]
-pub(super) struct Reset(Arc<AtomicBool>);
+pub(super) struct ResetFlag(Arc<AtomicBool>);
 
-impl Reset {
+impl ResetFlag {
     pub(super) fn request(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
-impl Drop for Socket {
+impl Drop for ResettableSocket {
     fn drop(&mut self) {
         if self.reset.0.load(Ordering::Relaxed) {
             // Ignore an error, because the socket is then still closed, only without a reset.
@@ -39,7 +39,7 @@ impl Drop for Socket {
     }
 }
 
-impl AsyncRead for Socket {
+impl AsyncRead for ResettableSocket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -49,7 +49,7 @@ impl AsyncRead for Socket {
     }
 }
 
-impl AsyncWrite for Socket {
+impl AsyncWrite for ResettableSocket {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -8,15 +8,15 @@ use tokio::sync::{Semaphore, oneshot};
 
 /// Most threads for one step of one node. A blocked thread cannot be stopped, so without a limit
 /// each attempt would leave one more behind.
-const THREADS: usize = 4;
+const MAX_THREADS: usize = 4;
 
 /// A bounded number of threads.
 #[derive(Clone)]
-pub(super) struct Threads(Arc<Semaphore>);
+pub(super) struct BlockingThreads(Arc<Semaphore>);
 
-impl Threads {
+impl BlockingThreads {
     pub(super) fn new() -> Self {
-        Self(Arc::new(Semaphore::new(THREADS)))
+        Self(Arc::new(Semaphore::new(MAX_THREADS)))
     }
 
     /// Waits for a free thread, and runs `work` and its future there. If the caller stops waiting,
@@ -56,14 +56,14 @@ mod tests {
 
     #[tokio::test]
     async fn work_that_blocks_takes_a_bounded_number_of_threads() {
-        let (threads, gate) = (Threads::new(), Arc::new(RwLock::new(())));
+        let (threads, gate) = (BlockingThreads::new(), Arc::new(RwLock::new(())));
         let closed = gate.write().unwrap();
-        for _ in 0..10 * THREADS {
+        for _ in 0..10 * MAX_THREADS {
             let gate = Arc::clone(&gate);
             let abandoned = threads.run(async move || drop(gate.read())).now_or_never();
             assert!(abandoned.is_none());
         }
-        assert_eq!(Arc::strong_count(&gate) - 1, THREADS);
+        assert_eq!(Arc::strong_count(&gate) - 1, MAX_THREADS);
         drop(closed);
     }
 }

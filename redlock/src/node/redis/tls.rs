@@ -16,7 +16,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_rustls::TlsConnector;
 
-use super::threads::Threads;
+use super::threads::BlockingThreads;
 use super::tls_files::TlsFiles;
 use super::url;
 use crate::background;
@@ -33,7 +33,7 @@ static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
 
 /// The TLS settings of one node.
 #[derive(Default)]
-pub(super) struct Tls {
+pub(super) struct TlsSettings {
     /// The last ones that could be used.
     credentials: Mutex<Credentials>,
     files: TlsFiles,
@@ -53,8 +53,8 @@ struct Credentials {
 
 impl Credentials {
     fn parse(pem: TlsCertificates) -> Result<Self, ConfigError> {
-        let roots = pem.root_cert.as_deref().map(roots).transpose()?;
-        let identity = pem.client_tls.as_ref().map(identity).transpose()?;
+        let roots = pem.root_cert.as_deref().map(parse_roots).transpose()?;
+        let identity = pem.client_tls.as_ref().map(parse_identity).transpose()?;
         Ok(Self {
             pem: Some(Arc::new(pem)),
             roots: roots.map(Arc::new),
@@ -63,9 +63,9 @@ impl Credentials {
     }
 }
 
-impl Tls {
+impl TlsSettings {
     /// Reads and checks `certificates`, which come from `files` if that names any.
-    pub(super) fn with(
+    pub(super) fn from_certificates(
         certificates: &TlsCertificates,
         files: TlsFiles,
     ) -> Result<Self, ConfigError> {
@@ -78,7 +78,7 @@ impl Tls {
 
     /// Reads the files again, on one of `threads`. Keeps the last certificates if the files cannot
     /// be used, as in the middle of their renewal.
-    pub(super) async fn reload(&self, threads: &Threads) {
+    pub(super) async fn reload(&self, threads: &BlockingThreads) {
         let last = self.credentials.lock().pem.clone();
         let Some(last) = last.filter(|_| !self.files.is_empty()) else {
             return;
@@ -98,7 +98,7 @@ impl Tls {
     fn warn_if_unverified(&self, address: &ConnectionAddr) {
         let is_insecure = matches!(address, ConnectionAddr::TcpTls { insecure: true, .. });
         if is_insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
-            let node = url::name(address);
+            let node = url::node_name(address);
             background::log(move || tracing::warn!(%node, "{UNVERIFIED}"));
         }
     }
@@ -115,7 +115,7 @@ impl Tls {
         else {
             return Ok(None);
         };
-        let provider = provider::get()?;
+        let provider = provider::crypto_provider()?;
         self.warn_if_unverified(address);
         if tls_params.is_some() {
             return Ok(None);
@@ -124,7 +124,7 @@ impl Tls {
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()?;
         let builder = if *insecure {
-            let verifier = Arc::new(AnyCertificate(provider));
+            let verifier = Arc::new(AcceptAnyCertificate(provider));
             builder
                 .dangerous()
                 .with_custom_certificate_verifier(verifier)
@@ -150,54 +150,63 @@ pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     ServerName::try_from(host.to_owned()).map_err(io::Error::other)
 }
 
-fn roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {
+fn parse_roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(pem, Part::Authority)? {
+    for certificate in parse_certificates(pem, PemPart::Authority)? {
         roots
             .add(certificate)
-            .map_err(|error| invalid(Part::Authority, &error.to_string()))?;
+            .map_err(|error| invalid_pem(PemPart::Authority, &error.to_string()))?;
     }
     Ok(roots)
 }
 
-fn identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError> {
-    let chain = certificates(&client.client_cert, Part::Certificate)?;
+fn parse_identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError> {
+    let chain = parse_certificates(&client.client_cert, PemPart::Certificate)?;
     // Replace the parser's error with our own text, because it may quote the private key.
-    let key = PrivateKeyDer::from_pem_slice(&client.client_key)
-        .map_err(|_| invalid(Part::Key, "expected a PEM private key without a password"))?;
-    let provider = provider::get().map_err(|_| invalid(Part::Key, provider::NO_PROVIDER))?;
+    let key = PrivateKeyDer::from_pem_slice(&client.client_key).map_err(|_| {
+        invalid_pem(
+            PemPart::Key,
+            "expected a PEM private key without a password",
+        )
+    })?;
+    let provider = provider::crypto_provider()
+        .map_err(|_| invalid_pem(PemPart::Key, provider::NO_PROVIDER_MESSAGE))?;
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| match error {
-        rustls::Error::InconsistentKeys(_) => {
-            invalid(Part::Key, "the key does not match the client certificate")
-        }
-        rustls::Error::InvalidCertificate(_) => invalid(
-            Part::Certificate,
+        rustls::Error::InconsistentKeys(_) => invalid_pem(
+            PemPart::Key,
+            "the key does not match the client certificate",
+        ),
+        rustls::Error::InvalidCertificate(_) => invalid_pem(
+            PemPart::Certificate,
             "expected X.509 version 3: sign it with an extension, such as subjectAltName",
         ),
-        other => invalid(Part::Key, &other.to_string()),
+        other => invalid_pem(PemPart::Key, &other.to_string()),
     })
 }
 
-fn certificates(pem: &[u8], part: Part) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
+fn parse_certificates(
+    pem: &[u8],
+    part: PemPart,
+) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     read.ok()
         .filter(|certificates| !certificates.is_empty())
-        .ok_or_else(|| invalid(part, "expected PEM, with the line BEGIN CERTIFICATE"))
+        .ok_or_else(|| invalid_pem(part, "expected PEM, with the line BEGIN CERTIFICATE"))
 }
 
 /// One of the PEM texts that a node can be given.
 #[derive(Clone, Copy)]
-enum Part {
+enum PemPart {
     Authority,
     Certificate,
     Key,
 }
 
-fn invalid(part: Part, reason: &str) -> ConfigError {
+fn invalid_pem(part: PemPart, reason: &str) -> ConfigError {
     let (what, flag) = match part {
-        Part::Authority => ("CA certificate", "--cacert"),
-        Part::Certificate => ("client certificate", "--cert"),
-        Part::Key => ("client key", "--key"),
+        PemPart::Authority => ("CA certificate", "--cacert"),
+        PemPart::Certificate => ("client certificate", "--cert"),
+        PemPart::Key => ("client key", "--key"),
     };
     ConfigError::InvalidCertificate {
         what,
@@ -208,9 +217,9 @@ fn invalid(part: Part, reason: &str) -> ConfigError {
 
 /// Accepts every certificate of a server, for `#insecure`.
 #[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
+struct AcceptAnyCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for AnyCertificate {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _certificate: &CertificateDer<'_>,

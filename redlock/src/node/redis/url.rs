@@ -17,25 +17,25 @@ pub use self::text::{has_tls, mask_urls, split_urls};
 use crate::error::ConfigError;
 use crate::protocol::resource::shorten;
 
-const EXPECTED: &str = "expected redis://[user:password@]host[:port][/db]";
+const EXPECTED_FORM: &str = "expected redis://[user:password@]host[:port][/db]";
 const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
 const SENTINEL_FORM: &str =
     "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
-const ENCODING: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` \
+const ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` \
      as %25";
-const ONLY_INSECURE: &str = "only `#insecure` may follow the address";
-const SEVERAL_HOSTS: &str = "each URL in a list must start with redis:// or rediss://; only \
+const ONLY_INSECURE_MESSAGE: &str = "only `#insecure` may follow the address";
+const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; only \
     redis+cluster:// and redis+sentinel:// take several hosts";
 
 /// What a URL leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum UrlKind {
     Server,
     Cluster,
     Sentinel,
 }
 
-impl Kind {
+impl UrlKind {
     /// Reads the scheme of `url`. An unknown one counts as a server, and [`parse`] rejects it.
     pub(super) fn of(url: &str) -> Self {
         let scheme = scheme(url).unwrap_or_default().to_ascii_lowercase();
@@ -57,14 +57,15 @@ pub(super) struct ServerUrl {
 
 /// Parses the URL of one server. Errors show no part of its password.
 pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
-    let info = read(url).map_err(|reason| invalid(url, in_our_form(url).unwrap_or(reason)))?;
-    let warning = parameters::check(url, &info).map_err(|reason| invalid(url, reason))?;
+    let info = parse_connection_info(url)
+        .map_err(|reason| invalid_url(url, suggest_supported_form(url).unwrap_or(reason)))?;
+    let warning = parameters::check(url, &info).map_err(|reason| invalid_url(url, reason))?;
     Ok(ServerUrl { info, warning })
 }
 
 /// Shows our form of a `url` that cannot be read, if other clients write Sentinels, a cluster or a
 /// list in this way.
-fn in_our_form(url: &str) -> Option<String> {
+fn suggest_supported_form(url: &str) -> Option<String> {
     let scheme = scheme(url)?.to_ascii_lowercase();
     let (_, parameters) = url.split_once('?').unwrap_or_default();
     let names_service = parameters.contains("master") || parameters.contains("sentinel");
@@ -86,36 +87,36 @@ fn in_our_form(url: &str) -> Option<String> {
 
 /// Returns the error for a `url` that needs `feature`.
 #[cfg(not(all(feature = "cluster", feature = "sentinel")))]
-pub(super) fn without_feature(url: &str, feature: &str) -> ConfigError {
+pub(super) fn missing_feature_error(url: &str, feature: &str) -> ConfigError {
     let reason = format!("the URL's scheme needs the feature `{feature}` of the crate `redlock`");
-    invalid(url, reason)
+    invalid_url(url, reason)
 }
 
-fn invalid(url: &str, reason: String) -> ConfigError {
+fn invalid_url(url: &str, reason: String) -> ConfigError {
     let url = masked(url);
     ConfigError::InvalidUrl { url, reason }
 }
 
-fn read(url: &str) -> Result<ConnectionInfo, String> {
-    check(url, cfg!(feature = "tls-no-provider"))?;
+fn parse_connection_info(url: &str) -> Result<ConnectionInfo, String> {
+    check_syntax(url, cfg!(feature = "tls-no-provider"))?;
     // Report only the kind of error, because the parser's message may quote the URL with its
     // password.
     url.into_connection_info()
-        .map_err(|error| format!("{}; {EXPECTED}", error.category()))
+        .map_err(|error| format!("{}; {EXPECTED_FORM}", error.category()))
 }
 
 /// Finds mistakes that the client library does not explain, or takes for a host name.
-fn check(url: &str, has_tls: bool) -> Result<(), String> {
+fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     if url.is_empty() {
-        return Err(format!("the URL is empty; {EXPECTED}"));
+        return Err(format!("the URL is empty; {EXPECTED_FORM}"));
     }
     check_bare_hosts(url)?;
     let encoding = if url.contains('@') {
-        format!("; {ENCODING}")
+        format!("; {ENCODING_ADVICE}")
     } else {
         String::new()
     };
-    let parsed = Url::parse(url).map_err(|error| format!("{error}; {EXPECTED}{encoding}"))?;
+    let parsed = Url::parse(url).map_err(|error| format!("{error}; {EXPECTED_FORM}{encoding}"))?;
     match parsed.scheme() {
         "unix" | "redis+unix" | "valkey+unix" => return Ok(()),
         "rediss" | "valkeys" if !has_tls => {
@@ -123,7 +124,7 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
         }
         "redis" | "valkey" | "rediss" | "valkeys" => {}
         // Do not quote the scheme if the URL lacks `://`, because the text may be `user:password`.
-        _ if scheme(url).is_none() => return Err(EXPECTED.to_owned()),
+        _ if scheme(url).is_none() => return Err(EXPECTED_FORM.to_owned()),
         other => {
             return Err(format!(
                 "unknown scheme `{}`; expected redis://, redis+cluster://, redis+sentinel://, the \
@@ -137,11 +138,15 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
             "the user name or password has an unencoded character{encoding}"
         ));
     }
-    if parsed.scheme().ends_with("ss") && parsed.fragment().is_some_and(|it| it != "insecure") {
-        return Err(ONLY_INSECURE.to_owned());
+    if parsed.scheme().ends_with("ss")
+        && parsed
+            .fragment()
+            .is_some_and(|fragment| fragment != "insecure")
+    {
+        return Err(ONLY_INSECURE_MESSAGE.to_owned());
     }
     match parsed.host_str() {
-        Some(host) if host.contains(',') => Err(SEVERAL_HOSTS.to_owned()),
+        Some(host) if host.contains(',') => Err(SEVERAL_HOSTS_MESSAGE.to_owned()),
         _ => Ok(()),
     }
 }
@@ -149,7 +154,9 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
 /// Finds hosts that lack their scheme, as in `a:6379,b:6379` and `redis://a:6379,b:6379`.
 fn check_bare_hosts(url: &str) -> Result<(), String> {
     if are_addresses(url) {
-        let urls = url.split(',').map(|it| format!("redis://{}", it.trim()));
+        let urls = url
+            .split(',')
+            .map(|host| format!("redis://{}", host.trim()));
         let urls = urls.collect::<Vec<_>>().join(",");
         return Err(format!("the URL has no scheme; expected {urls}"));
     }
@@ -157,18 +164,18 @@ fn check_bare_hosts(url: &str) -> Result<(), String> {
         let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);
         let hosts = authority.rsplit('@').next().unwrap_or(authority);
         if hosts.contains(',') && are_addresses(hosts) {
-            return Err(SEVERAL_HOSTS.to_owned());
+            return Err(SEVERAL_HOSTS_MESSAGE.to_owned());
         }
     }
     Ok(())
 }
 
 /// Returns the node's name: its address without user, password and database.
-pub(super) fn name(address: &ConnectionAddr) -> String {
+pub(super) fn node_name(address: &ConnectionAddr) -> String {
     match address {
-        ConnectionAddr::Tcp(host, port) => format!("redis://{}:{port}", bracketed(host)),
+        ConnectionAddr::Tcp(host, port) => format!("redis://{}:{port}", bracket_ipv6(host)),
         ConnectionAddr::TcpTls { host, port, .. } => {
-            format!("rediss://{}:{port}", bracketed(host))
+            format!("rediss://{}:{port}", bracket_ipv6(host))
         }
         ConnectionAddr::Unix(path) => format!("unix://{}", path.display()),
         other => other.to_string(),
@@ -176,10 +183,10 @@ pub(super) fn name(address: &ConnectionAddr) -> String {
 }
 
 /// Returns the URL of this `kind`, such as `cluster`, that has the server at `address` as its host.
-pub(super) fn name_as(kind: &str, address: &ConnectionAddr) -> String {
+pub(super) fn url_with_kind(kind: &str, address: &ConnectionAddr) -> String {
     match address {
         ConnectionAddr::Unix(_) => format!("redis+{kind}://HOST:PORT"),
-        _ => name(address).replacen("://", &format!("+{kind}://"), 1),
+        _ => node_name(address).replacen("://", &format!("+{kind}://"), 1),
     }
 }
 
@@ -195,7 +202,7 @@ pub(super) fn without_secret(text: &str, secret: Option<&str>) -> String {
     }
 }
 
-pub(super) fn bracketed(host: &str) -> String {
+pub(super) fn bracket_ipv6(host: &str) -> String {
     if host.contains(':') {
         format!("[{host}]")
     } else {
@@ -213,7 +220,7 @@ mod tests {
 
     #[test]
     fn a_node_name_omits_the_user_password_and_database_of_its_url() {
-        let name_of = |url: &str| name(parse(url).unwrap().info.addr());
+        let name_of = |url: &str| node_name(parse(url).unwrap().info.addr());
         assert_eq!(
             name_of("redis://me:secret@10.0.0.1:7000/3"),
             "redis://10.0.0.1:7000"
@@ -268,7 +275,9 @@ mod tests {
                 ] {
                     let url = format!("{start}{password}{place}");
                     let shown = match parse(&url).map(|url| url.info) {
-                        Ok(info) if info.redis_settings().password().is_some() => name(info.addr()),
+                        Ok(info) if info.redis_settings().password().is_some() => {
+                            node_name(info.addr())
+                        }
                         Ok(info) => panic!("{url} is taken for {:?}", info.addr()),
                         Err(error) => format!("{error} {error:?}"),
                     };
@@ -301,12 +310,12 @@ mod tests {
     #[test]
     fn a_tls_url_without_the_tls_feature_fails_with_an_error_naming_the_feature() {
         assert!(
-            check("rediss://host", false)
+            check_syntax("rediss://host", false)
                 .unwrap_err()
                 .contains("the feature `tls`")
         );
-        assert_eq!(check("rediss://host", true), Ok(()));
-        assert_eq!(check("redis://host", false), Ok(()));
+        assert_eq!(check_syntax("rediss://host", true), Ok(()));
+        assert_eq!(check_syntax("redis://host", false), Ok(()));
     }
 
     #[test]

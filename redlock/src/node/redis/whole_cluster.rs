@@ -23,31 +23,31 @@ use redis::{Cmd, RedisError, RedisResult, Value};
 use tokio::time::{Instant, sleep, timeout};
 
 pub(super) use self::discovery::Cluster;
-use self::discovery::Entry;
+use self::discovery::EntryPoint;
 use self::host::Host;
 use self::hosts::Hosts;
-use self::slots::Slots;
+use self::slots::SlotMap;
 use super::cluster;
 use super::dial::Dialer;
-use super::hosts::{Address, Failure, combined};
+use super::hosts::{Address, HostFailure, combine_failures};
 use super::session::RedisSession;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, Progress, Step};
 
 /// How long a near primary may take to connect before the client goes on without it. Its calls then
 /// fail until it has connected.
-const SLOW_PRIMARY: Duration = Duration::from_millis(250);
+const PRIMARY_CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 /// The least time between two reloads of the slots.
-const RELOAD_PAUSE: Duration = Duration::from_millis(250);
+const MIN_RELOAD_INTERVAL: Duration = Duration::from_millis(250);
 /// A reload asks the next host after this time without success, and gives up after
-/// [`RELOAD_LIMIT`].
-const NEXT_HOST: Duration = Duration::from_millis(20);
-const RELOAD_LIMIT: Duration = Duration::from_secs(1);
+/// [`RELOAD_TIMEOUT`].
+const NEXT_HOST_DELAY: Duration = Duration::from_millis(20);
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often the known ids are refreshed without an error. The client must know a new replica
 /// before it takes over, and must forget a server that has left.
-const REFRESH: Duration = Duration::from_secs(10);
+const ID_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
-const ANNOUNCE: &str = "if the server works, the cluster may announce an address that clients cannot \
+const ANNOUNCE_ADVICE: &str = "if the server works, the cluster may announce an address that clients cannot \
     reach (cluster-announce-ip, cluster-announce-port)";
 
 /// The connections to a cluster.
@@ -57,20 +57,20 @@ struct Router {
     hosts: Hosts,
     /// The server that has told the slots first. It gets the commands that have no shard.
     home: Arc<Host>,
-    slots: Mutex<Slots>,
+    slots: Mutex<SlotMap>,
     /// It is locked during a reload.
-    last_reload: tokio::sync::Mutex<Option<Reload>>,
+    last_reload: tokio::sync::Mutex<Option<ReloadResult>>,
 }
 
 #[derive(Clone, Copy)]
-struct Reload {
+struct ReloadResult {
     ended_at: Instant,
     /// Whether a server of the cluster has told the slots.
     has_succeeded: bool,
 }
 
 /// The response of a shard. The outer error says that the command was not sent.
-type Attempt = Result<RedisResult<Value>, CallError>;
+type SendResult = Result<RedisResult<Value>, CallError>;
 
 /// Asks `cluster` for its slots, and connects to the primaries.
 pub(super) async fn connect(
@@ -78,9 +78,9 @@ pub(super) async fn connect(
     dialer: Arc<Dialer>,
     progress: &Progress,
 ) -> Result<RedisSession, NodeError> {
-    progress.begin(Step::Discovery);
-    let began = Instant::now();
-    let (hosts, Entry { home, slots }) = cluster.find(&dialer, progress).await?;
+    progress.start_step(Step::Discovery);
+    let started_at = Instant::now();
+    let (hosts, EntryPoint { home, slots }) = cluster.discover(&dialer, progress).await?;
     let router = Arc::new(Router {
         cluster,
         dialer,
@@ -89,20 +89,20 @@ pub(super) async fn connect(
         slots: Mutex::new(slots),
         last_reload: tokio::sync::Mutex::new(None),
     });
-    router.connect_to_primaries(began, progress).await?;
+    router.connect_to_primaries(started_at, progress).await?;
     let for_upkeep = Arc::clone(&router);
     Ok(RedisSession::routed(
         move |command| Box::pin(Arc::clone(&router).send(command)),
-        |is_sharded| for_upkeep.keep_up(is_sharded),
+        |is_sharded| for_upkeep.refresh_periodically(is_sharded),
     ))
 }
 
 impl Router {
     /// Keeps the known ids fresh, even while no call fails.
-    async fn keep_up(self: Arc<Self>, is_sharded: Arc<AtomicBool>) {
+    async fn refresh_periodically(self: Arc<Self>, is_sharded: Arc<AtomicBool>) {
         loop {
             is_sharded.store(self.primaries().len() > 1, Ordering::Relaxed);
-            sleep(REFRESH).await;
+            sleep(ID_REFRESH_INTERVAL).await;
             // Only a connection that is in use lives this long. A spare one that has found another
             // cluster may have been discarded, because the known cluster was back in time.
             self.cluster.stay_with(self.hosts.identity(), &self.dialer);
@@ -112,53 +112,57 @@ impl Router {
     }
 
     /// Succeeds if one primary is connected. Then waits for the others as long again as it has
-    /// taken since `began`, and [`SLOW_PRIMARY`] more.
+    /// taken since `started_at`, and [`PRIMARY_CONNECT_TIMEOUT`] more.
     async fn connect_to_primaries(
         &self,
-        began: Instant,
+        started_at: Instant,
         progress: &Progress,
     ) -> Result<(), NodeError> {
         let primaries = self.primaries();
         let names: Vec<_> = primaries
             .iter()
-            .map(|it| it.address().to_string())
+            .map(|primary| primary.address().to_string())
             .collect();
-        progress.explain(format!(
-            "no primary responds at {}; {ANNOUNCE}",
+        progress.set_explanation(format!(
+            "no primary responds at {}; {ANNOUNCE_ADVICE}",
             names.join(", ")
         ));
         let connect = async |primary: &Arc<Host>| {
-            let failed = |error| Failure::new("primary", primary.info(), error);
+            let failed = |error| HostFailure::new("primary", primary.info(), error);
             primary.connection().await.map_err(failed)
         };
         let mut connecting: FuturesUnordered<_> = primaries.iter().map(connect).collect();
         let mut failures = Vec::new();
-        while let Some(outcome) = connecting.next().await {
-            match outcome {
+        while let Some(result) = connecting.next().await {
+            match result {
                 Ok(_) => {
-                    let _ = timeout(began.elapsed() + SLOW_PRIMARY, connecting.count()).await;
+                    let _ = timeout(
+                        started_at.elapsed() + PRIMARY_CONNECT_TIMEOUT,
+                        connecting.count(),
+                    )
+                    .await;
                     return Ok(());
                 }
                 Err(failure) => failures.push(failure),
             }
         }
-        Err(self.with_advice(combined(&failures)))
+        Err(self.with_advice(combine_failures(&failures)))
     }
 
     async fn send(self: Arc<Self>, command: Cmd) -> Result<Value, CallError> {
         let response = match cluster::slot_of(&command) {
             Some(slot) => self.send_to_shard(slot, &command).await,
             None if cluster::loads_script(&command) => Box::pin(self.send_to_all(&command)).await,
-            None => self.ask(&self.home, &command).await,
+            None => self.send_to_host(&self.home, &command).await,
         };
         response?.map_err(|error| cluster::call_error(&error, &command))
     }
 
     /// Retries the command once if it has not run, and its slot turns out to belong to another
     /// server.
-    async fn send_to_shard(&self, slot: u16, command: &Cmd) -> Attempt {
+    async fn send_to_shard(&self, slot: u16, command: &Cmd) -> SendResult {
         let first = self.owner(slot);
-        let attempt = self.ask(&first, command).await;
+        let attempt = self.send_to_host(&first, command).await;
         if matches!(attempt, Ok(Ok(_))) {
             return attempt;
         }
@@ -171,26 +175,26 @@ impl Router {
         slot: u16,
         command: &Cmd,
         first: Arc<Host>,
-        attempt: Attempt,
-    ) -> Attempt {
+        attempt: SendResult,
+    ) -> SendResult {
         let reload = match &attempt {
             Ok(Err(error)) if error.code() == Some("MOVED") => {
-                let reload = self.reload(Some(&first)).await;
-                let Some(target) = redirection(error, &first) else {
-                    let error = NodeError::unsent(Cause::NotReady, slots::NO_NAME);
+                let reload = self.reload_slots(Some(&first)).await;
+                let Some(target) = redirect_target(error, &first) else {
+                    let error = NodeError::unsent(Cause::NotReady, slots::NO_HOST_NAME_MESSAGE);
                     return Err(CallError::Rejected(error));
                 };
                 // The reload may have been skipped, or its host may be out of date.
                 self.slots.lock().assign(slot, target);
                 reload
             }
-            Ok(Err(error)) if error.code() == Some("CLUSTERDOWN") => self.reload(None).await,
-            Err(CallError::Rejected(_)) => self.reload(None).await,
+            Ok(Err(error)) if error.code() == Some("CLUSTERDOWN") => self.reload_slots(None).await,
+            Err(CallError::Rejected(_)) => self.reload_slots(None).await,
             _ => return attempt,
         };
         let second = self.owner(slot);
         match attempt {
-            _ if !Arc::ptr_eq(&first, &second) => self.ask(&second, command).await,
+            _ if !Arc::ptr_eq(&first, &second) => self.send_to_host(&second, command).await,
             // The whole cluster may have been replaced. For a silent shard, the worker connects
             // again from the URL.
             Err(CallError::Rejected(error)) if !reload.has_succeeded => {
@@ -201,24 +205,29 @@ impl Router {
     }
 
     /// Returns the best response of any primary.
-    async fn send_to_all(&self, command: &Cmd) -> Attempt {
+    async fn send_to_all(&self, command: &Cmd) -> SendResult {
         let primaries = self.primaries();
-        let attempts = join_all(primaries.iter().map(|it| self.ask(it, command))).await;
-        let rank = |attempt: &Attempt| attempt.as_ref().ok().map(Result::is_ok);
+        let attempts = join_all(
+            primaries
+                .iter()
+                .map(|primary| self.send_to_host(primary, command)),
+        )
+        .await;
+        let rank = |attempt: &SendResult| attempt.as_ref().ok().map(Result::is_ok);
         let best = attempts.into_iter().max_by_key(rank);
         best.expect("a list of slots has a primary")
     }
 
-    async fn ask(&self, host: &Host, command: &Cmd) -> Attempt {
+    async fn send_to_host(&self, host: &Host, command: &Cmd) -> SendResult {
         let unreachable = |error| {
-            let failure = Failure::new("primary", host.info(), error);
-            self.with_advice(combined(&[failure]))
+            let failure = HostFailure::new("primary", host.info(), error);
+            self.with_advice(combine_failures(&[failure]))
         };
         match host
-            .connection_within(SLOW_PRIMARY.max(self.dialer.node_timeout()))
+            .connection_within(PRIMARY_CONNECT_TIMEOUT.max(self.dialer.node_timeout()))
             .await
         {
-            Some(Ok(mut connection)) => Ok(cluster::run(&mut connection, command).await),
+            Some(Ok(mut connection)) => Ok(cluster::send_to_shard(&mut connection, command).await),
             Some(Err(error)) => Err(CallError::Rejected(unreachable(error))),
             None => {
                 let error = NodeError::new(Cause::Refused, "it does not respond");
@@ -228,9 +237,11 @@ impl Router {
     }
 
     /// Replaces the slots after an error, unless that has just been done.
-    async fn reload(&self, informed: Option<&Arc<Host>>) -> Reload {
+    async fn reload_slots(&self, informed: Option<&Arc<Host>>) -> ReloadResult {
         let mut last_reload = self.last_reload.lock().await;
-        if let Some(recent) = last_reload.filter(|it| it.ended_at.elapsed() < RELOAD_PAUSE) {
+        if let Some(recent) =
+            last_reload.filter(|reload| reload.ended_at.elapsed() < MIN_RELOAD_INTERVAL)
+        {
             return recent;
         }
         let fetched = self.fetch_slots(informed).await;
@@ -239,14 +250,14 @@ impl Router {
             self.hosts.retain(slots.members());
             *self.slots.lock() = slots;
         }
-        *last_reload.insert(Reload {
+        *last_reload.insert(ReloadResult {
             ended_at: Instant::now(),
             has_succeeded,
         })
     }
 
     /// Returns the slots as any server of the cluster tells them. Asks the `informed` host first.
-    async fn fetch_slots(&self, informed: Option<&Arc<Host>>) -> Option<Slots> {
+    async fn fetch_slots(&self, informed: Option<&Arc<Host>>) -> Option<SlotMap> {
         let mut hosts = self.hosts.with_seeds(self.slots.lock().members());
         // Vary the order, so that one host that is out of date does not win each time.
         hosts.shuffle(&mut rand::rng());
@@ -255,33 +266,39 @@ impl Router {
             .map(|(turn, host)| {
                 Box::pin(async move {
                     if turn > 0 {
-                        sleep(NEXT_HOST * turn).await;
+                        sleep(NEXT_HOST_DELAY * turn).await;
                     }
-                    host.slots().await
+                    host.fetch_slots().await
                 })
             });
-        let (slots, _) = timeout(RELOAD_LIMIT, select_ok(in_turn)).await.ok()?.ok()?;
+        let (slots, _) = timeout(RELOAD_TIMEOUT, select_ok(in_turn))
+            .await
+            .ok()?
+            .ok()?;
         Some(slots)
     }
 
     /// Returns the primary of `slot`. If the slot has none, any server says so.
     fn owner(&self, slot: u16) -> Arc<Host> {
         match self.slots.lock().owner(slot) {
-            Some(address) => self.hosts.at(address),
+            Some(address) => self.hosts.get_or_add(address),
             None => Arc::clone(&self.home),
         }
     }
 
     fn primaries(&self) -> Vec<Arc<Host>> {
         let primaries = self.slots.lock().primaries();
-        primaries.iter().map(|it| self.hosts.at(it)).collect()
+        primaries
+            .iter()
+            .map(|address| self.hosts.get_or_add(address))
+            .collect()
     }
 
     /// Suggests why a primary cannot be reached, unless the cluster seems to have been replaced.
     /// Lock errors then give that reason instead.
     fn with_advice(&self, error: NodeError) -> NodeError {
         if *error.cause() == Cause::Refused && !self.cluster.warnings.has_foreign_host() {
-            error.with_advice(ANNOUNCE)
+            error.with_advice(ANNOUNCE_ADVICE)
         } else {
             error
         }
@@ -289,7 +306,7 @@ impl Router {
 }
 
 /// Returns the server to which `sender` redirects with `MOVED`.
-fn redirection(moved: &RedisError, sender: &Host) -> Option<Address> {
+fn redirect_target(moved: &RedisError, sender: &Host) -> Option<Address> {
     let (host, port) = moved.redirect_node()?.0.rsplit_once(':')?;
-    slots::announced(host, port.parse().ok()?, &sender.address())
+    slots::announced_address(host, port.parse().ok()?, &sender.address())
 }

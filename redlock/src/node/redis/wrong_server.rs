@@ -20,8 +20,8 @@ pub(super) async fn call_error(
     if error.code() != Some("MOVED") {
         return errors::call_error(&error, false);
     }
-    for question in introspect::role_questions() {
-        let response = connection.req_packed_command(&question).await;
+    for command in introspect::role_commands() {
+        let response = connection.req_packed_command(&command).await;
         match response.and_then(Value::extract_error) {
             Ok(response) if introspect::is_replica(&response) => {
                 return CallError::Rejected(NodeError::new(Cause::Replica, error.to_string()));
@@ -31,7 +31,7 @@ pub(super) async fn call_error(
             Err(other) => return errors::call_error(&other, false),
         }
     }
-    let advice = format!("write {}", url::name_as("cluster", address));
+    let advice = format!("write {}", url::url_with_kind("cluster", address));
     CallError::Rejected(errors::node_error(&error, None, false).with_advice(&advice))
 }
 
@@ -48,7 +48,7 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
         [only] => only,
         _ => "SERVICE",
     };
-    let url = url::name_as("sentinel", address);
+    let url = url::url_with_kind("sentinel", address);
     let detail = format!("the server is a Sentinel, which holds no locks; write {url}/{service}");
     Err(NodeError::new(Cause::Protocol, detail).into_lasting())
 }
@@ -56,11 +56,11 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
 /// Adds advice to a `failure` while connecting, if the server lacks a command that only a Sentinel
 /// usually lacks. A Sentinel rejects such a command even before the login, so its `INFO` may be out
 /// of reach.
-pub(super) fn suspect_sentinel(failure: NodeError, address: &ConnectionAddr) -> NodeError {
+pub(super) fn with_sentinel_advice(failure: NodeError, address: &ConnectionAddr) -> NodeError {
     if failure.kind() != FailureKind::UnknownCommand {
         return failure;
     }
-    let url = url::name_as("sentinel", address);
+    let url = url::url_with_kind("sentinel", address);
     failure.with_advice(&format!(
         "if the server is a Sentinel, write {url}/SERVICE[/DATABASE], and its password as \
          ?sentinel_password=…"

@@ -8,11 +8,11 @@ use crate::failpoint::planted;
 use crate::protocol::fencing::{FencingToken, granted, raised};
 
 /// How long the timer runs.
-const TIMER: Duration = Duration::from_secs(50);
+const TIMER_TTL: Duration = Duration::from_secs(50);
 /// How much longer than its lock key a short counter lives.
-const MINUTE: Duration = Duration::from_secs(60);
+const SHORT_COUNTER_EXTRA_TTL: Duration = Duration::from_secs(60);
 /// A counter raises the high-water mark if it is less than this above the time of day or the floor.
-const NEAR_MICROS: u64 = 1_000_000;
+const MAX_MARK_LEAD_MICROS: u64 = 1_000_000;
 
 /// The counters of one node. Times are by the node's clock.
 #[derive(Default)]
@@ -23,12 +23,12 @@ pub(super) struct Counters {
     high_mark: u64,
     /// When the timer runs out.
     timer: Duration,
-    call: Call,
+    call: CurrentCall,
 }
 
 /// The call that the node runs.
 #[derive(Clone, Copy, Default)]
-struct Call {
+struct CurrentCall {
     now: Duration,
     /// The client's time of day, if the client makes short counters.
     time: Option<u64>,
@@ -36,7 +36,7 @@ struct Call {
 
 /// How long a counter may live.
 #[derive(Clone, Copy)]
-pub(super) struct Life {
+pub(super) struct CounterTtl {
     /// The remaining time of its lock key.
     pub(super) lock: Duration,
     /// The life of a long counter.
@@ -45,7 +45,7 @@ pub(super) struct Life {
 
 impl Counters {
     /// Returns a node's counters whose floor and high-water mark are at `floor`.
-    pub(super) fn above(floor: FencingToken) -> Self {
+    pub(super) fn with_floor(floor: FencingToken) -> Self {
         Self {
             floor: floor.get(),
             high_mark: floor.get(),
@@ -55,14 +55,14 @@ impl Counters {
 
     /// Begins a call at the node's time `now`. With the client's `time` of day, the call raises the
     /// high-water mark.
-    pub(super) fn begin(&mut self, now: Duration, time: Option<u64>) {
-        self.call = Call { now, time };
+    pub(super) fn start_call(&mut self, now: Duration, time: Option<u64>) {
+        self.call = CurrentCall { now, time };
         let Some(time) = time else { return };
         if self.timer <= now {
             if !planted("timer-leaves-floor") {
                 self.floor = self.high_mark;
             }
-            self.timer = now + TIMER;
+            self.timer = now + TIMER_TTL;
             self.stored.retain(|_, (_, expires)| *expires > now);
         }
         self.high_mark = self.high_mark.max(time);
@@ -101,20 +101,20 @@ impl Counters {
     /// has read the counters.
     pub(super) fn expect_grant(&mut self, proposal: FencingToken, span: u32) {
         if let Some(token) = granted(Some(self.floor()), proposal, span) {
-            self.covers(token);
+            self.try_cover_with_mark(token);
         }
     }
 
     /// Stores `token` in a counter, which is short unless the token is above the high-water mark.
-    pub(super) fn set(&mut self, counter: &str, token: FencingToken, life: Life) {
-        let life = if !self.covers(token) {
-            life.remember
+    pub(super) fn set(&mut self, counter: &str, token: FencingToken, counter_ttl: CounterTtl) {
+        let counter_ttl = if !self.try_cover_with_mark(token) {
+            counter_ttl.remember
         } else if planted("counter-ends-before-timer") {
-            life.lock
+            counter_ttl.lock
         } else {
-            life.lock + MINUTE
+            counter_ttl.lock + SHORT_COUNTER_EXTRA_TTL
         };
-        let expires = self.call.now + life;
+        let expires = self.call.now + counter_ttl;
         self.stored.insert(counter.to_owned(), (token, expires));
     }
 
@@ -131,11 +131,11 @@ impl Counters {
 
     /// Whether the call may keep `token` in a short counter. Raises the high-water mark to a token
     /// that is near.
-    fn covers(&mut self, token: FencingToken) -> bool {
+    fn try_cover_with_mark(&mut self, token: FencingToken) -> bool {
         let Some(time) = self.call.time else {
             return false;
         };
-        if token.get() < time.max(self.floor) + NEAR_MICROS {
+        if token.get() < time.max(self.floor) + MAX_MARK_LEAD_MICROS {
             self.high_mark = self.high_mark.max(token.get());
         }
         token.get() <= self.high_mark || planted("short-counter-above-mark")

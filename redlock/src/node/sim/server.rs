@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::counters::{Counters, Life};
+use super::counters::{CounterTtl, Counters};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::{NodeInfo, Reply, Request};
@@ -54,10 +54,10 @@ pub(super) struct Server {
     pub(super) up: bool,
     pub(super) counts: SimCounts,
     /// Connections over a network. They notice when the node stops.
-    pub(super) connections: Vec<Weak<dyn OnStop>>,
+    pub(super) connections: Vec<Weak<dyn StopListener>>,
     subscriptions: Vec<Subscription>,
     /// Notices that are not delivered yet; see [`deliver_notices`].
-    notices: Vec<(Released, String, String)>,
+    notices: Vec<(ReleaseCallback, String, String)>,
 }
 
 /// The client that has sent a request.
@@ -71,19 +71,19 @@ pub(super) struct Caller {
 }
 
 /// Receives the stop of a node.
-pub(super) trait OnStop: Send + Sync {
+pub(super) trait StopListener: Send + Sync {
     fn node_stopped(&self);
 }
 
 /// Receives releases: the key, and the value of the lock.
-pub(super) type Released = Arc<dyn Fn(&str, &str) + Send + Sync>;
+pub(super) type ReleaseCallback = Arc<dyn Fn(&str, &str) + Send + Sync>;
 
 /// One subscription to releases.
 struct Subscription {
     /// The handle or connection that it came over.
     subscriber: usize,
     keys: Arc<[String]>,
-    released: Released,
+    released: ReleaseCallback,
 }
 
 /// Delivers the notices that the last responses caused. Not under the server's lock, because
@@ -171,7 +171,12 @@ impl Server {
     }
 
     /// Tells `released` of releases of one of `keys`.
-    pub(super) fn subscribe(&mut self, subscriber: usize, keys: Arc<[String]>, released: Released) {
+    pub(super) fn subscribe(
+        &mut self,
+        subscriber: usize,
+        keys: Arc<[String]>,
+        released: ReleaseCallback,
+    ) {
         self.subscriptions.push(Subscription {
             subscriber,
             keys,
@@ -187,7 +192,7 @@ impl Server {
     }
 
     /// Ends one subscription.
-    pub(super) fn end(&mut self, released: &Released) {
+    pub(super) fn end_subscription(&mut self, released: &ReleaseCallback) {
         self.subscriptions
             .retain(|other| !Arc::ptr_eq(&other.released, released));
     }
@@ -199,21 +204,21 @@ impl Server {
     }
 
     /// How many keys are held now.
-    pub(super) fn held(&mut self) -> usize {
-        self.expire();
+    pub(super) fn count_held(&mut self) -> usize {
+        self.expire_keys();
         self.keys.len()
     }
 
     /// Returns the keys with `prefix` that are held now, and have a counter.
     pub(super) fn held_keys(&mut self, prefix: &str) -> Vec<String> {
-        let now = self.expire();
-        self.counters.begin(now, None);
+        let now = self.expire_keys();
+        self.counters.start_call(now, None);
         let keys = self.keys.keys().filter(|key| key.starts_with(prefix));
         let counted = keys.filter(|key| self.counters.get(&counter_key(key)).is_some());
         counted.cloned().collect()
     }
 
-    fn expire(&mut self) -> Duration {
+    fn expire_keys(&mut self) -> Duration {
         let now = self.clock.now();
         let before = self.keys.len();
         self.keys.retain(|_, (_, expires)| *expires > now);
@@ -223,7 +228,7 @@ impl Server {
 
     /// Records a client's `max_ttl`, unless a longer one is there. Returns the one that was there
     /// before.
-    pub(super) fn tell(&mut self, max_ttl: Duration) -> Duration {
+    pub(super) fn record_max_ttl(&mut self, max_ttl: Duration) -> Duration {
         let now = self.clock.now();
         let (longest, until) = self.max_ttl;
         let before = if until > now { longest } else { Duration::ZERO };
@@ -245,7 +250,7 @@ impl Server {
             uptime_seconds: Some(up.saturating_add(self.ahead - self.ahead_at_start)),
             eviction: Some("noeviction".to_owned()),
             clock_ahead_ms: Some(1_000 * self.ahead),
-            max_ttl: max_ttl.map(|max_ttl| self.tell(max_ttl)),
+            max_ttl: max_ttl.map(|max_ttl| self.record_max_ttl(max_ttl)),
             unix_micros: Some(client.wrong_by(self.ahead).unix_micros()),
             ..NodeInfo::default()
         }
@@ -253,9 +258,9 @@ impl Server {
 
     /// Applies the `request` of `caller`.
     pub(super) fn apply(&mut self, caller: Caller, request: &Request) -> Result<Reply, NodeError> {
-        let (now, own) = (self.expire(), caller.handle);
+        let (now, own) = (self.expire_keys(), caller.handle);
         if request.uses_counters() {
-            self.counters.begin(now, caller.time);
+            self.counters.start_call(now, caller.time);
         }
         if let Some(response) = self.apply_for_reader(request, now, own) {
             return response;
@@ -305,14 +310,14 @@ impl Server {
         let mut token = proposal;
         // Raise the counters one after another, as the Lua script does. If one counter is used up,
         // the counters before it stay raised.
-        let life = life(claim, end(lease) - lease.0);
+        let counter_ttl = counter_ttl(claim, expiry_time(lease) - lease.0);
         for (place, counter) in claim.counters().iter().enumerate() {
             token = self.counters.grant(counter, token, span)?;
             for counter in &claim.counters()[..=place] {
-                self.counters.set(counter, token, life);
+                self.counters.set(counter, token, counter_ttl);
             }
         }
-        self.set(claim, lease);
+        self.set_missing_keys(claim, lease);
         self.counts.grants += 1;
         Ok(Reply::Granted { token })
     }
@@ -332,10 +337,10 @@ impl Server {
         }
         for (key, counter) in claim.keys().iter().zip(claim.counters()) {
             if let Some((_, expires)) = self.keys.get_mut(key) {
-                *expires = end(lease).max(*expires);
+                *expires = expiry_time(lease).max(*expires);
                 let kept = self.counters.get(counter).unwrap_or(token);
                 self.counters
-                    .set(counter, kept, life(claim, *expires - lease.0));
+                    .set(counter, kept, counter_ttl(claim, *expires - lease.0));
             }
         }
         Reply::Done
@@ -355,7 +360,7 @@ impl Server {
         if !self.holds(claim) && token > FencingToken::ZERO {
             self.counts.heals += 1;
         }
-        self.set(claim, lease);
+        self.set_missing_keys(claim, lease);
         self.raise_counters(claim, lease, token);
         Reply::Done
     }
@@ -389,7 +394,7 @@ impl Server {
             .keys
             .iter_mut()
             .filter(|(key, (value, _))| claim.keys().contains(key) && value == claim.value());
-        own.for_each(|(_, (_, expires))| *expires = end(lease).min(*expires));
+        own.for_each(|(_, (_, expires))| *expires = expiry_time(lease).min(*expires));
         if all {
             Reply::Released { listeners: 0 }
         } else {
@@ -433,11 +438,11 @@ impl Server {
     }
 
     /// Sets the keys of `claim` that are not there.
-    fn set(&mut self, claim: &Claim, lease: Lease) {
+    fn set_missing_keys(&mut self, claim: &Claim, lease: Lease) {
         for key in claim.keys().iter() {
             self.keys
                 .entry(key.clone())
-                .or_insert_with(|| (claim.value().to_owned(), end(lease)));
+                .or_insert_with(|| (claim.value().to_owned(), expiry_time(lease)));
         }
     }
 
@@ -449,16 +454,16 @@ impl Server {
         }
         for (key, counter) in claim.keys().iter().zip(claim.counters()) {
             let expires = self.keys.get(key).map(|(_, expires)| *expires);
-            let left = end(lease).max(expires.unwrap_or_default()) - lease.0;
+            let left = expiry_time(lease).max(expires.unwrap_or_default()) - lease.0;
             let token = raised(self.counters.get(counter), token);
-            self.counters.set(counter, token, life(claim, left));
+            self.counters.set(counter, token, counter_ttl(claim, left));
         }
     }
 }
 
 /// Returns how long a counter of `claim` may live, beside a lock key with `left` to live.
-pub(super) fn life(claim: &Claim, left: Duration) -> Life {
-    Life {
+pub(super) fn counter_ttl(claim: &Claim, left: Duration) -> CounterTtl {
+    CounterTtl {
         lock: left,
         remember: claim.remember(),
     }
@@ -468,6 +473,6 @@ pub(super) fn life(claim: &Claim, left: Duration) -> Life {
 type Lease = (Duration, Duration);
 
 /// As Redis has it: whole milliseconds, rounded up so that a lease is never shorter than asked.
-fn end((now, ttl): Lease) -> Duration {
+fn expiry_time((now, ttl): Lease) -> Duration {
     now + Duration::from_millis(millis(ttl))
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::server::{Server, life};
+use super::server::{Server, counter_ttl};
 use crate::failpoint::planted;
 use crate::node::{KeyState, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, raised};
@@ -11,7 +11,7 @@ use crate::protocol::limits::millis;
 use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
 
 /// The request of a reader.
-struct Reading<'a> {
+struct ReaderRequest<'a> {
     claim: &'a Claim,
     operation: Operation,
     /// The proposed token of a reader that joins, or the one of its lease.
@@ -29,7 +29,7 @@ enum Operation {
     Leave { notify: bool },
 }
 
-impl<'a> Reading<'a> {
+impl<'a> ReaderRequest<'a> {
     /// Returns what `request` means for a shared lock, if a reader makes it.
     fn of(request: &'a Request) -> Option<Self> {
         let claim = request.claim().filter(|claim| claim.is_shared())?;
@@ -53,7 +53,7 @@ impl<'a> Reading<'a> {
 }
 
 /// The readers of one lock key besides the one that asks, which comes last if it has the lock.
-struct Lock<'a> {
+struct SharedLock<'a> {
     key: &'a String,
     others: Vec<(String, Duration)>,
     own: Duration,
@@ -68,7 +68,7 @@ impl Server {
         let left = *expires - now;
         let lines =
             |(reader, early): (String, Duration)| format!("\n{reader}\n{}", early.as_millis());
-        let value = match listed(value) {
+        let value = match parse_readers(value) {
             Some(readers) => SHARED.to_owned() + &String::from_iter(readers.into_iter().map(lines)),
             None => value.clone(),
         };
@@ -86,11 +86,16 @@ impl Server {
         now: Duration,
         own: Option<usize>,
     ) -> Option<Response> {
-        Some(self.share(&Reading::of(request)?, now, own))
+        Some(self.apply_reader_request(&ReaderRequest::of(request)?, now, own))
     }
 
-    fn share(&mut self, reading: &Reading<'_>, now: Duration, own: Option<usize>) -> Response {
-        let Reading {
+    fn apply_reader_request(
+        &mut self,
+        reading: &ReaderRequest<'_>,
+        now: Duration,
+        own: Option<usize>,
+    ) -> Response {
+        let ReaderRequest {
             claim, operation, ..
         } = *reading;
         let mut locks = Vec::new();
@@ -98,7 +103,7 @@ impl Server {
             let mark = self.keys.get(mark).filter(|_| operation == Operation::Join);
             let held = mark.or_else(|| self.keys.get(key));
             match held.map_or(Some(Vec::new()), |(value, expires)| {
-                readers(value, *expires - now)
+                live_readers(value, *expires - now)
             }) {
                 Some(mut others) => {
                     let place = others
@@ -110,7 +115,7 @@ impl Server {
                         let remaining = held.map(|(_, expires)| *expires - now);
                         return Ok(Reply::Held { value, remaining });
                     }
-                    locks.push(Lock { key, others, own });
+                    locks.push(SharedLock { key, others, own });
                 }
                 None if operation == Operation::Join => {
                     let held = held
@@ -121,7 +126,7 @@ impl Server {
                 None => {}
             }
         }
-        let is_present = |lock: &Lock<'_>| {
+        let is_present = |lock: &SharedLock<'_>| {
             !lock.own.is_zero() || matches!(operation, Operation::Join | Operation::Rejoin)
         };
         locks.retain(is_present);
@@ -129,7 +134,7 @@ impl Server {
         if matches!(operation, Operation::Leave { .. }) {
             let listeners = locks
                 .into_iter()
-                .map(|lock| self.leave(reading, lock, now, own))
+                .map(|lock| self.remove_reader(reading, lock, now, own))
                 .max();
             return Ok(listeners
                 .filter(|_| has_all)
@@ -138,11 +143,16 @@ impl Server {
         if !has_all {
             return Ok(Reply::NotHeld);
         }
-        self.stay(reading, locks, now)
+        self.add_or_renew_reader(reading, locks, now)
     }
 
     /// Adds the reader to every lock, or keeps it there.
-    fn stay(&mut self, reading: &Reading<'_>, locks: Vec<Lock<'_>>, now: Duration) -> Response {
+    fn add_or_renew_reader(
+        &mut self,
+        reading: &ReaderRequest<'_>,
+        locks: Vec<SharedLock<'_>>,
+        now: Duration,
+    ) -> Response {
         let mut token = reading.token;
         for counter in reading.claim.counters() {
             token = if reading.operation == Operation::Join {
@@ -154,13 +164,15 @@ impl Server {
         let is_healed =
             reading.operation == Operation::Rejoin && locks.iter().any(|lock| lock.own.is_zero());
         self.counts.heals += u64::from(is_healed);
-        for (Lock { key, others, own }, counter) in locks.into_iter().zip(reading.claim.counters())
+        for (SharedLock { key, others, own }, counter) in
+            locks.into_iter().zip(reading.claim.counters())
         {
             let time = Duration::from_millis(millis(reading.time));
             let rests = others.iter().map(|(_, rest)| *rest);
             let left = rests.fold(own.max(time), Duration::max);
-            self.counters.set(counter, token, life(reading.claim, left));
-            self.write(key, others, (reading.claim.value(), own.max(time)), now);
+            self.counters
+                .set(counter, token, counter_ttl(reading.claim, left));
+            self.write_readers(key, others, (reading.claim.value(), own.max(time)), now);
         }
         if reading.operation != Operation::Join {
             return Ok(Reply::Done);
@@ -171,10 +183,10 @@ impl Server {
 
     /// Removes the reader from one lock, or lets it stay for a shorter time. Returns the number of
     /// subscribers.
-    fn leave(
+    fn remove_reader(
         &mut self,
-        reading: &Reading<'_>,
-        lock: Lock<'_>,
+        reading: &ReaderRequest<'_>,
+        lock: SharedLock<'_>,
         now: Duration,
         own: Option<usize>,
     ) -> usize {
@@ -184,7 +196,7 @@ impl Server {
             lock.others
         };
         let time = Duration::from_millis(millis(reading.time));
-        self.write(
+        self.write_readers(
             lock.key,
             others,
             (reading.claim.value(), lock.own.min(time)),
@@ -202,7 +214,7 @@ impl Server {
     }
 
     /// Writes the readers of `key`: `others`, and the one that asks with its time.
-    fn write(
+    fn write_readers(
         &mut self,
         key: &str,
         mut others: Vec<(String, Duration)>,
@@ -229,8 +241,8 @@ impl Server {
 
 /// Returns the remaining time of each reader in the value of a lock key that ends after `left`.
 /// `None` if a writer has set it.
-fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
-    let present = listed(value)?
+fn live_readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
+    let present = parse_readers(value)?
         .into_iter()
         .filter(|(_, early)| *early < left);
     Some(
@@ -241,7 +253,7 @@ fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
 }
 
 /// Returns each reader that `value` lists, and how long before the key it ends.
-fn listed(value: &str) -> Option<Vec<(String, Duration)>> {
+fn parse_readers(value: &str) -> Option<Vec<(String, Duration)>> {
     let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
     let mut readers = Vec::new();
     while let Some(reader) = lines.next() {

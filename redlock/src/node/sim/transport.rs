@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::network::SimNetwork;
-use super::server::{Caller, OnStop, Server, deliver_notices};
+use super::server::{Caller, Server, StopListener, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallLimits, Notice, Pending, Session, Transport};
@@ -29,7 +29,7 @@ pub(super) struct SimTransport {
     network: Arc<Mutex<SimNetwork>>,
     rng: Arc<Rng>,
     /// The clock of the manager. The node's time of day follows it.
-    clients_clock: Arc<Mutex<Clock>>,
+    client_clock: Arc<Mutex<Clock>>,
     /// The present connection, and spare ones.
     connections: Arc<Mutex<Vec<Weak<SimConnection>>>>,
 }
@@ -53,7 +53,7 @@ pub(super) struct SimConnection {
 }
 
 /// A call on its way to the node.
-struct Sent {
+struct SentCall {
     id: u64,
     caller: Caller,
     requests: Vec<Request>,
@@ -61,7 +61,7 @@ struct Sent {
 
 struct Traffic {
     /// Calls on their way to the node, in order.
-    sent: VecDeque<Sent>,
+    sent: VecDeque<SentCall>,
     /// Responses on their way back, and when they arrive.
     responses: BTreeMap<u64, (Instant, Vec<Response>)>,
     last_id: u64,
@@ -78,7 +78,7 @@ impl SimTransport {
             server: Arc::clone(server),
             network,
             rng: Arc::new(Rng::seeded(seed)),
-            clients_clock: Arc::new(Mutex::new(Clock::tokio())),
+            client_clock: Arc::new(Mutex::new(Clock::tokio())),
             connections: Arc::default(),
         }
     }
@@ -110,31 +110,31 @@ impl SimTransport {
         *self.network.lock() = network;
     }
 
-    pub(super) fn set_clients_clock(&self, clock: Clock) {
-        *self.clients_clock.lock() = clock;
+    pub(super) fn set_client_clock(&self, clock: Clock) {
+        *self.client_clock.lock() = clock;
     }
 
-    fn clients_clock(&self) -> Clock {
-        *self.clients_clock.lock()
+    fn client_clock(&self) -> Clock {
+        *self.client_clock.lock()
     }
 
     fn network(&self) -> SimNetwork {
         self.network.lock().clone()
     }
 
-    fn delay(&self) -> Duration {
+    fn random_latency(&self) -> Duration {
         let latency = self.network().latency;
         self.rng.between(*latency.start(), *latency.end())
     }
 
-    fn loses(&self, probability: f64) -> bool {
+    fn draw_loss(&self, probability: f64) -> bool {
         probability > 0.0 && self.rng.draw(|rng| rng.random_bool(probability))
     }
 
     async fn connect(&self) -> Result<SimSession, NodeError> {
-        sleep(self.delay() + self.delay()).await;
+        sleep(self.random_latency() + self.random_latency()).await;
         let network = self.network();
-        let is_lost = self.loses(network.request_loss) | self.loses(network.reply_loss);
+        let is_lost = self.draw_loss(network.request_loss) | self.draw_loss(network.reply_loss);
         let mut server = self.server.lock();
         if !server.up || is_lost {
             return Err(NodeError::unsent(Cause::Refused, "connection refused"));
@@ -172,12 +172,12 @@ impl SimTransport {
 impl Session for SimSession {
     type RawResponse = Vec<Response>;
 
-    async fn introduce(
+    async fn handshake(
         &mut self,
         max_ttl: Option<Duration>,
     ) -> Result<Option<NodeInfo>, NodeError> {
         let transport = &self.connection.transport;
-        let clock = transport.clients_clock();
+        let clock = transport.client_clock();
         Ok(Some(transport.server.lock().info(max_ttl, clock)))
     }
 
@@ -196,10 +196,10 @@ impl Session for SimSession {
             .repeated_releases += retries as u64;
         let caller = Caller {
             handle: None,
-            clock: self.connection.transport.clients_clock(),
+            clock: self.connection.transport.client_clock(),
             time,
         };
-        let (id, arrives) = self.connection.depart(
+        let (id, arrives) = self.connection.send_call(
             caller,
             requests
                 .iter()
@@ -209,7 +209,7 @@ impl Session for SimSession {
         let connection = Arc::clone(&self.connection);
         Box::pin(async move {
             sleep_until(arrives).await;
-            connection.arrive(id);
+            connection.deliver_call(id);
             let returning = connection.traffic().responses.remove(&id);
             let Some((returns, response)) = returning else {
                 return std::future::pending().await;
@@ -219,7 +219,7 @@ impl Session for SimSession {
         })
     }
 
-    fn replies(_requests: &[Pending], response: Vec<Response>) -> Vec<Response> {
+    fn decode_replies(_requests: &[Pending], response: Vec<Response>) -> Vec<Response> {
         response
     }
 
@@ -247,7 +247,7 @@ impl Session for SimSession {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
 
-    async fn notice(&mut self) -> Event {
+    async fn next_notice(&mut self) -> Event {
         let ended = || Err(NodeError::new(Cause::Refused, "the connection broke"));
         self.events.recv().await.unwrap_or_else(ended)
     }
@@ -272,18 +272,20 @@ impl Drop for SimSession {
 
 impl SimConnection {
     /// A call leaves. Returns when it arrives.
-    fn depart(&self, caller: Caller, requests: Vec<Request>) -> (u64, Instant) {
-        let delay = self.transport.delay();
-        let is_lost = self.transport.loses(self.transport.network().request_loss);
+    fn send_call(&self, caller: Caller, requests: Vec<Request>) -> (u64, Instant) {
+        let delay = self.transport.random_latency();
+        let is_lost = self
+            .transport
+            .draw_loss(self.transport.network().request_loss);
         let mut traffic = self.traffic();
         traffic.last_id += 1;
         traffic.clear.0 = traffic.clear.0.max(Instant::now() + delay);
         let departed = (traffic.last_id, traffic.clear.0);
         if is_lost {
-            self.die(&mut traffic);
+            self.mark_dead(&mut traffic);
         }
         if !traffic.is_dead {
-            traffic.sent.push_back(Sent {
+            traffic.sent.push_back(SentCall {
                 id: departed.0,
                 caller,
                 requests,
@@ -293,12 +295,12 @@ impl SimConnection {
     }
 
     /// The node applies call `id`, after all calls before it.
-    fn arrive(&self, id: u64) {
-        while let Some(Sent {
+    fn deliver_call(&self, id: u64) {
+        while let Some(SentCall {
             id: next,
             caller,
             requests,
-        }) = self.next_until(id)
+        }) = self.pop_call_up_to(id)
         {
             let mut server = self.transport.server.lock();
             if !server.up || server.starts != self.start {
@@ -325,7 +327,7 @@ impl SimConnection {
         }
     }
 
-    fn next_until(&self, id: u64) -> Option<Sent> {
+    fn pop_call_up_to(&self, id: u64) -> Option<SentCall> {
         let mut traffic = self.traffic();
         if traffic.sent.front()?.id > id {
             None
@@ -336,12 +338,14 @@ impl SimConnection {
 
     /// The responses to call `id` leave the node.
     fn respond(&self, id: u64, responses: Vec<Response>) {
-        let delay = self.transport.delay();
-        let is_lost = self.transport.loses(self.transport.network().reply_loss);
+        let delay = self.transport.random_latency();
+        let is_lost = self
+            .transport
+            .draw_loss(self.transport.network().reply_loss);
         let mut traffic = self.traffic();
         traffic.clear.1 = traffic.clear.1.max(Instant::now() + delay);
         if is_lost {
-            self.die(&mut traffic);
+            self.mark_dead(&mut traffic);
         }
         if traffic.is_dead {
             drop(traffic);
@@ -367,7 +371,7 @@ impl SimConnection {
     }
 
     /// From now on the connection carries nothing. The client notices later.
-    fn die(&self, traffic: &mut Traffic) {
+    fn mark_dead(&self, traffic: &mut Traffic) {
         if !std::mem::replace(&mut traffic.is_dead, true) {
             let notice = self
                 .transport
@@ -393,12 +397,15 @@ impl SimConnection {
     }
 }
 
-impl OnStop for SimConnection {
+impl StopListener for SimConnection {
     /// The node has stopped: the connection ends once the responses that it has sent are here.
     fn node_stopped(&self) {
         let mut traffic = self.traffic();
         traffic.is_dead = true;
-        let at = traffic.clear.1.max(Instant::now() + self.transport.delay());
+        let at = traffic
+            .clear
+            .1
+            .max(Instant::now() + self.transport.random_latency());
         drop(traffic);
         self.close_at(at);
     }

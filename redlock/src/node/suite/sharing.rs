@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{Bench, RESPONSE_LIMIT, TTL, acquire, assert_held, claim, extend, keys, release};
+use super::{
+    RESPONSE_TIMEOUT, Suite, TTL, acquire, assert_held, claim, extend, fresh_keys, release,
+};
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::{Claim, marks, owner_value};
 
-const LEFT: Reply = Reply::Released { listeners: 0 };
+const RELEASED: Reply = Reply::Released { listeners: 0 };
 
 fn reader(keys: &Arc<[String]>) -> Arc<Claim> {
     Arc::new(Claim::new(Arc::clone(keys), owner_value("suite", rand::random())).shared())
@@ -22,22 +24,23 @@ fn heal(claim: &Arc<Claim>) -> Request {
     }
 }
 
-impl Bench {
+impl Suite {
     pub(super) async fn shares_among_readers_only(&self) {
-        let keys = keys(&["a", "b"]);
+        let keys = fresh_keys(&["a", "b"]);
         let (one, other, writer) = (reader(&keys), reader(&keys), claim(&keys));
         let token = self
-            .granted(&one, TTL, "free keys are granted to a reader")
+            .expect_granted(&one, TTL, "free keys are granted to a reader")
             .await;
         let next = self
-            .granted(&other, TTL, "a shared key is granted to another reader")
+            .expect_granted(&other, TTL, "a shared key is granted to another reader")
             .await;
         assert!(next > token, "readers raise the counters too");
         assert_held(
             &self.ask(acquire(&writer, TTL)).await,
             "readers keep a writer out",
         );
-        self.expect(release(&one), LEFT, "a reader leaves").await;
+        self.expect(release(&one), RELEASED, "a reader leaves")
+            .await;
         self.expect(release(&one), Reply::NotHeld, "a reader leaves only once")
             .await;
         self.expect(extend(&other, TTL), Reply::Done, "the other reader stays")
@@ -46,10 +49,10 @@ impl Bench {
             &self.ask(acquire(&writer, TTL)).await,
             "the remaining reader keeps a writer out",
         );
-        self.expect(release(&other), LEFT, "the last reader leaves")
+        self.expect(release(&other), RELEASED, "the last reader leaves")
             .await;
         let larger = self
-            .granted(
+            .expect_granted(
                 &writer,
                 TTL,
                 "the keys are free once the last reader has left",
@@ -69,16 +72,16 @@ impl Bench {
             "a writer also keeps out readers that had the lock before",
         )
         .await;
-        self.expect(release(&writer), LEFT, "the writer releases")
+        self.expect(release(&writer), RELEASED, "the writer releases")
             .await;
     }
 
     pub(super) async fn ends_readers_one_by_one(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (short, long) = (reader(&keys), reader(&keys));
-        self.granted(&long, TTL, "a free key is granted to a reader")
+        self.expect_granted(&long, TTL, "a free key is granted to a reader")
             .await;
-        self.granted(
+        self.expect_granted(
             &short,
             Duration::from_millis(40),
             "a shared key is granted to another reader",
@@ -87,7 +90,7 @@ impl Bench {
         let start = Instant::now();
         while self.ask(extend(&short, Duration::ZERO)).await != Ok(Reply::NotHeld) {
             assert!(
-                start.elapsed() < RESPONSE_LIMIT,
+                start.elapsed() < RESPONSE_TIMEOUT,
                 "a reader expires with its ttl, even if others stay"
             );
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -100,16 +103,16 @@ impl Bench {
         .await;
         self.expect(heal(&short), Reply::Done, "a reader gets its place back")
             .await;
-        self.expect(release(&short), LEFT, "a healed reader leaves")
+        self.expect(release(&short), RELEASED, "a healed reader leaves")
             .await;
-        self.expect(release(&long), LEFT, "the remaining reader leaves")
+        self.expect(release(&long), RELEASED, "the remaining reader leaves")
             .await;
     }
 
     pub(super) async fn lets_waiting_writers_go_first(&self) {
-        let keys = keys(&["a"]);
+        let keys = fresh_keys(&["a"]);
         let (present, new, mark) = (reader(&keys), reader(&keys), claim(&marks(&keys)));
-        self.granted(&present, TTL, "a free key is granted to a reader")
+        self.expect_granted(&present, TTL, "a free key is granted to a reader")
             .await;
         self.expect(heal(&mark), Reply::Done, "a waiting writer leaves its mark")
             .await;
@@ -125,16 +128,16 @@ impl Bench {
         .await;
         self.expect(
             release(&present),
-            LEFT,
+            RELEASED,
             "a current reader leaves despite a writer's mark",
         )
         .await;
         assert_held(&self.ask(acquire(&new, TTL)).await, "the writer comes next");
-        self.expect(release(&mark), LEFT, "a writer removes its mark")
+        self.expect(release(&mark), RELEASED, "a writer removes its mark")
             .await;
-        self.granted(&new, TTL, "new readers get the lock once the mark is gone")
+        self.expect_granted(&new, TTL, "new readers get the lock once the mark is gone")
             .await;
-        self.expect(release(&new), LEFT, "a new reader leaves")
+        self.expect(release(&new), RELEASED, "a new reader leaves")
             .await;
     }
 }

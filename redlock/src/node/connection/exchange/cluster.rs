@@ -9,29 +9,29 @@ use super::Exchange;
 use crate::error::NodeError;
 use crate::failpoint::planted;
 use crate::node::Request;
-use crate::node::connection::calls::OpenCall;
+use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::lanes::Lane;
 use crate::node::connection::{CallError, Pending, Session};
 
 /// After this time, or the node timeout if that is longer, a call to a cluster fails. Otherwise the
 /// calls to a hung shard would fill the backlog, which all shards share.
-pub(super) const CALL_LIMIT: Duration = Duration::from_secs(3);
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl<S: Session + 'static> Exchange<'_, S> {
-    /// Adds `first` and up to `most` other ready requests to their lanes, and sends a call in each
-    /// idle lane.
-    pub(super) fn send_in_lanes(&mut self, first: Option<Pending>, most: usize) {
-        let others = std::iter::from_fn(|| self.inbox.ready()).take(most);
+    /// Adds `first` and up to `max_others` other ready requests to their lanes, and sends a call in
+    /// each idle lane.
+    pub(super) fn send_in_lanes(&mut self, first: Option<Pending>, max_others: usize) {
+        let others = std::iter::from_fn(|| self.inbox.try_next()).take(max_others);
         let ready: Vec<_> = first.into_iter().chain(others).collect();
         let mut idle = Vec::new();
         for pending in ready {
             match pending.request {
-                Request::Info { .. } => self.call(vec![pending]),
-                _ => idle.extend(self.lanes.join(pending)),
+                Request::Info { .. } => self.send_call(vec![pending]),
+                _ => idle.extend(self.lanes.enqueue(pending)),
             }
         }
         for lane in idle {
-            self.advance(lane);
+            self.advance_lane(lane);
         }
     }
 
@@ -39,51 +39,55 @@ impl<S: Session + 'static> Exchange<'_, S> {
     pub(super) fn handle_lane_response(
         &mut self,
         lane: Lane,
-        mut call: OpenCall,
+        mut call: InFlightCall,
         response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
         if matches!(response, Err(CallError::Silent(_))) {
             // No shard serves the key of the call. Keep the stall tied to that key, so that the
             // worker keeps opening spare connections until one can read it.
-            self.watched = Some(lane.clone());
-            self.state.stall.concerns(first_key(&call));
+            self.watched_lane = Some(lane.clone());
+            self.state.stall.set_silent_key(first_key(&call));
             // NOTE: also fail the requests that wait behind this call, instead of sending them. The
             // call that has timed out may still run on the server. If it is the release that
             // precedes a retried acquire, it could run after that acquire and delete its key.
             if planted("lane-goes-on-after-timeout") {
-                self.hand_out(call, response)?;
-                self.advance(lane);
+                self.dispatch_response(call, response)?;
+                self.advance_lane(lane);
                 return Ok(());
             }
             let waiting = self.lanes.close(&lane).into_iter();
             call.requests
-                .extend(waiting.filter_map(|it| self.admit(it)));
-            return self.hand_out(call, response);
+                .extend(waiting.filter_map(|pending| self.admit(pending)));
+            return self.dispatch_response(call, response);
         }
         self.note_response_time(call.sent_at.elapsed());
-        self.watched.take_if(|watched| *watched == lane);
+        self.watched_lane
+            .take_if(|watched_lane| *watched_lane == lane);
         if matches!(response, Err(CallError::Rejected(_))) && call.requests.len() > 1 {
             // Retry each request in a call of its own. One key that is forbidden, in another slot
             // or being moved makes the server reject the whole call before it runs.
             self.lanes.retry_singly(&lane, call.requests);
         } else {
-            self.hand_out(call, response)?;
+            self.dispatch_response(call, response)?;
         }
-        self.advance(lane);
+        self.advance_lane(lane);
         Ok(())
     }
 
     /// Sends the next call of `lane`, if a request in it is still needed.
-    fn advance(&mut self, lane: Lane) {
+    fn advance_lane(&mut self, lane: Lane) {
         while let Some(next) = self.lanes.next_call(&lane, self.session.limits().keys) {
-            let requests: Vec<_> = next.into_iter().filter_map(|it| self.admit(it)).collect();
+            let requests: Vec<_> = next
+                .into_iter()
+                .filter_map(|pending| self.admit(pending))
+                .collect();
             if !requests.is_empty() {
                 let call = self.session.call(&requests, None);
-                self.open.add(requests, Some(lane), call);
+                self.in_flight.add(requests, Some(lane), call);
                 break;
             }
         }
-        if self.watched.is_none() {
+        if self.watched_lane.is_none() {
             self.watch_oldest_call();
         }
     }
@@ -91,20 +95,24 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Lets the oldest open call decide whether the cluster stalls. Responses in other lanes prove
     /// nothing, because they may come from other shards.
     fn watch_oldest_call(&mut self) {
-        let Some(oldest) = self.open.oldest_first().find(|call| call.lane.is_some()) else {
+        let Some(oldest) = self
+            .in_flight
+            .oldest_first()
+            .find(|call| call.lane.is_some())
+        else {
             return self.state.stall.end();
         };
-        self.watched.clone_from(&oldest.lane);
+        self.watched_lane.clone_from(&oldest.lane);
         // NOTE: count the silence from now, not from when the call was sent. In a long burst every
         // call is old, so a working connection would look silent and be replaced. A release on the
         // new connection could then overtake its acquire on the old one.
         self.state
             .stall
-            .begin(Instant::now() + self.usual_round_trip());
-        self.state.stall.concerns(first_key(oldest));
+            .start(Instant::now() + self.usual_round_trip());
+        self.state.stall.set_silent_key(first_key(oldest));
     }
 }
 
-fn first_key(call: &OpenCall) -> Option<String> {
+fn first_key(call: &InFlightCall) -> Option<String> {
     call.requests.first()?.request.lock_keys().first().cloned()
 }

@@ -12,12 +12,12 @@ use std::time::Duration;
 use super::Exchange;
 use crate::error::NodeError;
 use crate::node::connection::Session;
-use crate::node::connection::calls::OpenCall;
+use crate::node::connection::calls::InFlightCall;
 
 /// How many shares the requests are split into.
-const SHARES: usize = 3;
+const OVERLAPPING_CALLS: usize = 3;
 /// Smaller calls are not worth their overhead.
-const MIN_SHARE: usize = 8;
+const MIN_REQUESTS_PER_CALL: usize = 8;
 /// A longer round trip would leave the server idle between calls.
 const MAX_ROUND_TRIP: Duration = Duration::from_micros(200);
 /// After a slower response, requests are sent at once, because the network may have changed.
@@ -29,9 +29,12 @@ const MAX_EARLY_CALLS: usize = 32;
 impl<S: Session + 'static> Exchange<'_, S> {
     /// Returns how many requests a call should have. `None` unless many requests wait for a
     /// manager's only server, and that server is nearby.
-    pub(super) fn share(&self) -> Option<usize> {
-        let share = self.state.backlog.len() / SHARES;
-        if share < MIN_SHARE || self.state.is_cluster || self.round_trip? > MAX_ROUND_TRIP {
+    pub(super) fn requests_per_call(&self) -> Option<usize> {
+        let share = self.state.backlog.len() / OVERLAPPING_CALLS;
+        if share < MIN_REQUESTS_PER_CALL
+            || self.state.is_cluster
+            || self.round_trip? > MAX_ROUND_TRIP
+        {
             return None;
         }
         let known = self.state.known.lock();
@@ -45,32 +48,35 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// NOTE: at least half of the requests must be in flight. The node timeout follows the time of
     /// calls, and would be too short for requests that wait behind many of them.
     pub(super) fn server_has_enough_work(&self) -> bool {
-        if self.open.len() < 2 || self.share().is_none() {
+        if self.in_flight.len() < 2 || self.requests_per_call().is_none() {
             return false;
         }
-        let calls = self.open.oldest_first();
+        let calls = self.in_flight.oldest_first();
         let in_flight: usize = calls.map(|call| call.requests.len()).sum();
         2 * in_flight >= self.state.backlog.len()
     }
 
-    /// Sends the next call before the callers of `answered` are woken, because they may take this
-    /// thread's processor. Returns `answered` again.
+    /// Sends the next call before the callers of `completed` are woken, because they may take this
+    /// thread's processor. Returns `completed` again.
     pub(super) async fn keep_server_busy(
         &mut self,
-        answered: OpenCall,
-    ) -> Result<OpenCall, NodeError> {
-        if self.share().is_none() || !self.has_room() || self.early_calls == MAX_EARLY_CALLS {
-            return Ok(answered);
+        completed: InFlightCall,
+    ) -> Result<InFlightCall, NodeError> {
+        if self.requests_per_call().is_none()
+            || !self.has_room()
+            || self.early_calls == MAX_EARLY_CALLS
+        {
+            return Ok(completed);
         }
-        let Some(first) = self.inbox.ready() else {
-            return Ok(answered);
+        let Some(first) = self.inbox.try_next() else {
+            return Ok(completed);
         };
         self.early_calls += 1;
         // Keep the call open meanwhile, so that its requests are not lost if the connection ends.
-        self.open.put_back(answered);
-        self.send(Some(first));
+        self.in_flight.put_back(completed);
+        self.send_batch(Some(first));
         // Let the task that owns the socket write the call.
         tokio::task::yield_now().await;
-        self.open.take_back()
+        self.in_flight.take_back()
     }
 }

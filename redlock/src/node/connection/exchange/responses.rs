@@ -8,18 +8,18 @@ use tokio::time::Instant;
 use super::Exchange;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
-use crate::node::connection::calls::OpenCall;
+use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::{Reply, Request, Role};
 
 /// The least time between two checks of the floor's keys that rejected lone requests cause. A check
 /// holds up the connection, and usually the request's own name is forbidden.
-const FLOOR_CHECK_PAUSE: Duration = Duration::from_secs(1);
+const MIN_FLOOR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl<S: Session + 'static> Exchange<'_, S> {
     pub(super) fn handle_response(
         &mut self,
-        mut call: OpenCall,
+        mut call: InFlightCall,
         response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
         if let Some(lane) = call.lane.take() {
@@ -30,13 +30,13 @@ impl<S: Session + 'static> Exchange<'_, S> {
         if !self.state.is_cluster {
             self.note_response(&call);
         }
-        self.hand_out(call, response)
+        self.dispatch_response(call, response)
     }
 
     /// Gives each request of `call` its part of `response`, or keeps the request to send it again.
-    pub(super) fn hand_out(
+    pub(super) fn dispatch_response(
         &mut self,
-        call: OpenCall,
+        call: InFlightCall,
         response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
         let count = call.requests.len();
@@ -57,7 +57,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 return Ok(());
             }
             Err(CallError::Broken(error)) => {
-                self.open.put_back(call);
+                self.in_flight.put_back(call);
                 return Err(error);
             }
             _ if self.replay.has_requests() && !planted("overtaking-call-counts") => {
@@ -65,23 +65,23 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 // So drop the response, and send these requests again behind it, as after a closed
                 // connection. Otherwise an acquire could run after its own release, or an old
                 // release could delete a new key.
-                let again = |pending: Pending| pending.again(&self.state.backlog);
+                let again = |pending: Pending| pending.into_retry(&self.state.backlog);
                 self.replay.add(call.requests.into_iter().flat_map(again));
                 return Ok(());
             }
-            Ok(response) => S::replies(&call.requests, response),
+            Ok(response) => S::decode_replies(&call.requests, response),
             Err(CallError::Rejected(error) | CallError::Silent(error)) => vec![Err(error); count],
         };
-        let mut outcome = Ok(());
+        let mut result = Ok(());
         for (pending, reply) in call.requests.into_iter().zip(replies) {
-            self.replay.replied();
+            self.replay.note_reply();
             let handled = match reply {
-                Ok(reply) => self.settle(pending, reply),
-                Err(error) => self.rejected(pending, error),
+                Ok(reply) => self.handle_reply(pending, reply),
+                Err(error) => self.handle_error(pending, error),
             };
-            outcome = handled.and(outcome);
+            result = handled.and(result);
         }
-        outcome
+        result
     }
 
     /// Whether the server may have rejected a request because of other keys in its call: another
@@ -92,9 +92,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
             [] => false,
             [only] => {
                 let has_floor = !self.state.is_cluster && self.session.without_floor().is_none();
-                let is_over = |at: Instant| at.elapsed() >= FLOOR_CHECK_PAUSE;
+                let is_over = |at: Instant| at.elapsed() >= MIN_FLOOR_CHECK_INTERVAL;
                 let may_check = self.floor_rechecked_at.is_none_or(is_over);
-                has_floor && may_check && only.request.uses_counters() && !only.is_alone
+                has_floor && may_check && only.request.uses_counters() && !only.needs_own_call
             }
             _ => true,
         }
@@ -114,17 +114,17 @@ impl<S: Session + 'static> Exchange<'_, S> {
             self.floor_rechecked_at = Some(Instant::now());
         }
         for pending in &mut requests {
-            pending.is_alone = true;
+            pending.needs_own_call = true;
         }
         self.replay.add(requests);
     }
 
     /// Handles the failure of one request. Only a replica ends the connection, because a new one
     /// may lead to the new primary.
-    fn rejected(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
+    fn handle_error(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
         let release = pending.fail(&error).filter(|_| !error.is_lasting());
         if *error.cause() == Cause::Replica {
-            self.inbox.keep(release);
+            self.inbox.keep_release(release);
             return Err(error);
         }
         if let Some(release) = release.and_then(|release| release.postpone(&self.state.backlog)) {
@@ -134,9 +134,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
     }
 
     /// Passes the reply to one request on to its caller. An error means that the node is a replica.
-    fn settle(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
+    fn handle_reply(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
         let is_release = matches!(pending.request, Request::Release { .. });
-        let mut outcome = Ok(());
+        let mut result = Ok(());
         match &mut reply {
             // Count a retried release as a success if its key is gone. The first try may have
             // deleted the key, and lost only its response. `NotHeld` would then tell the caller,
@@ -156,22 +156,27 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // waiters want exactly these keys. The caller needs the number of other processes.
             Reply::Released { listeners } if *listeners > 0 => {
                 let keys = pending.request.lock_keys();
-                *listeners -= usize::from(self.state.subscriptions.lock().counts_itself(keys));
+                *listeners -= usize::from(
+                    self.state
+                        .subscriptions
+                        .lock()
+                        .is_subscribed_to_exactly(keys),
+                );
             }
             Reply::Info(info) => {
-                self.state.informed(info.as_deref());
+                self.state.record_info(info.as_deref());
                 // End the connection if the server is a replica, because after a failover a new
                 // connection may lead to the new primary. Do so only if the worker itself has asked
                 // for `INFO` and no other call is open, because closing the connection would fail
                 // the requests of callers.
-                let is_idle = self.open.is_empty() && !pending.has_caller();
+                let is_idle = self.in_flight.is_empty() && !pending.has_caller();
                 if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
-                    outcome = Err(NodeError::new(Cause::Replica, "the server is a replica"));
+                    result = Err(NodeError::new(Cause::Replica, "the server is a replica"));
                 }
             }
             _ => {}
         }
         pending.respond(Ok(reply));
-        outcome
+        result
     }
 }

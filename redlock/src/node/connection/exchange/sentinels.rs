@@ -3,24 +3,28 @@
 
 use super::Exchange;
 use crate::error::NodeError;
-use crate::node::connection::calls::OpenCall;
+use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::primary::Primary;
 use crate::node::{ConnectionState, Request};
 
-type Response<S> = Result<<S as Session>::RawResponse, CallError>;
+type CallResult<S> = Result<<S as Session>::RawResponse, CallError>;
 
 impl<S: Session + 'static> Exchange<'_, S> {
     /// Returns `call` as soon as its `response` counts, which has just arrived. If the server is
     /// cut off, a rejection replaces the response to a grant or a renewal. Fails if the
     /// Sentinels name another server.
-    pub(super) async fn confirmed(
+    pub(super) async fn await_confirmation(
         &mut self,
-        mut call: OpenCall,
-        response: Response<S>,
-    ) -> Result<(OpenCall, Response<S>), NodeError> {
+        mut call: InFlightCall,
+        response: CallResult<S>,
+    ) -> Result<(InFlightCall, CallResult<S>), NodeError> {
         let clock = self.state.clock;
-        let Some(primary) = self.primary.as_mut().filter(|it| !it.is_confirmed(clock)) else {
+        let Some(primary) = self
+            .primary
+            .as_mut()
+            .filter(|primary| !primary.is_confirmed(clock))
+        else {
             return Ok((call, response));
         };
         let rejection = primary.cut_off_error();
@@ -28,16 +32,16 @@ impl<S: Session + 'static> Exchange<'_, S> {
         if !primary.is_cut_off() {
             // Keep the call open meanwhile, so that its requests are not lost if the connection
             // ends.
-            self.open.put_back(call);
+            self.in_flight.put_back(call);
             // The server is not late, so it needs no spare connection, and rounds wait as they do
             // for a new connection.
             self.state.stall.end();
             self.state.known.lock().connection = ConnectionState::Connecting;
-            counts = primary.confirmation(clock.now()).await?;
+            counts = primary.wait_for_confirmation(clock.now()).await?;
             // The server may have been replaced and promoted again while this client was paused.
             // That has closed the connection, so check that the server still responds on it.
-            Box::pin(self.introduce()).await?;
-            call = self.open.take_back()?;
+            Box::pin(self.handshake()).await?;
+            call = self.in_flight.take_back()?;
         }
         if !counts && response.is_ok() && call.requests.iter().any(needs_confirmation) {
             return Ok((call, Err(CallError::Rejected(rejection))));
@@ -54,9 +58,9 @@ fn needs_confirmation(pending: &Pending) -> bool {
 }
 
 /// Waits until the Sentinels name another server. Cancel-safe.
-pub(super) async fn replaced(primary: &mut Option<Primary>) -> NodeError {
+pub(super) async fn wait_until_replaced(primary: &mut Option<Primary>) -> NodeError {
     match primary {
-        Some(primary) => primary.replaced().await,
+        Some(primary) => primary.wait_until_replaced().await,
         None => std::future::pending().await,
     }
 }

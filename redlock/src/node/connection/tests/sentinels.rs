@@ -12,7 +12,7 @@ use super::{acquire, claim, peers, send};
 use crate::clock::{Clock, Moment};
 use crate::error::Cause;
 use crate::node::connection::Connection;
-use crate::node::primary::{Primary, Standing};
+use crate::node::primary::{Primary, PrimaryStatus};
 use crate::node::{ConnectionState, Reply, Request, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::restart::RestartGuard;
@@ -23,7 +23,7 @@ const OLD: Duration = Duration::from_secs(3_600);
 struct Scene {
     server: Arc<Mutex<Server>>,
     connection: Connection<Link>,
-    standing: watch::Sender<Standing>,
+    status: watch::Sender<PrimaryStatus>,
 }
 
 fn now() -> Moment {
@@ -39,7 +39,7 @@ impl Scene {
         let mut scene = Self {
             server,
             connection,
-            standing: watch::Sender::default(),
+            status: watch::Sender::default(),
         };
         scene.name("old", OLD);
         scene.ask(acquire(&claim("held", "value"))).await.unwrap();
@@ -49,24 +49,24 @@ impl Scene {
     /// Ends the present connection. The next one leads to `address`, which the Sentinels have named
     /// for `age`.
     fn name(&mut self, address: &str, age: Duration) {
-        let (sender, standing) = watch::channel(Standing {
+        let (sender, status) = watch::channel(PrimaryStatus {
             confirmed_until: Some(now().after(OLD)),
-            ..Standing::default()
+            ..PrimaryStatus::default()
         });
         self.server.lock().primary = Some(Primary {
             addresses: vec![address.to_owned()],
             age: Some(age),
             short_down_after: None,
-            standing,
+            status,
         });
-        let former = std::mem::replace(&mut self.standing, sender);
+        let former = std::mem::replace(&mut self.status, sender);
         former.send_modify(|it| it.successor = Some(address.to_owned()));
     }
 
     /// Lets the last confirmation run out, and asks for a lock. Returns the response, which has not
     /// come within a minute.
     async fn unconfirmed_grant(&self) -> impl Future<Output = Response> + use<> {
-        self.standing
+        self.status
             .send_modify(|it| it.confirmed_until = Some(now()));
         let mut response = send(&self.connection, acquire(&claim("new", "value")));
         assert!(timeout(60 * SECOND, &mut response).await.is_err());
@@ -76,7 +76,7 @@ impl Scene {
 
     fn confirm(&self) {
         let until = Some(now().after(SECOND));
-        self.standing.send_modify(|it| it.confirmed_until = until);
+        self.status.send_modify(|it| it.confirmed_until = until);
     }
 
     async fn ask(&self, request: Request) -> Response {
@@ -137,7 +137,7 @@ async fn an_unconfirmed_grant_is_rejected_after_a_failover_and_a_failback() {
 async fn a_primary_that_is_cut_off_grants_and_renews_nothing_but_gets_releases() {
     let scene = Scene::new().await;
     let response = scene.unconfirmed_grant().await;
-    scene.standing.send_modify(|it| it.is_cut_off = true);
+    scene.status.send_modify(|it| it.is_cut_off = true);
     let error = response.await.unwrap_err();
     assert!(error.sent() && !error.is_lasting(), "{error:?}");
     assert!(!scene.votes() && !scene.renews().await);
@@ -152,7 +152,7 @@ async fn a_primary_that_is_cut_off_grants_and_renews_nothing_but_gets_releases()
     assert!(scene.ask(release).await.is_ok());
     assert!(scene.server.lock().keys.keys().eq(["held"]));
 
-    scene.standing.send_modify(|it| it.is_cut_off = false);
+    scene.status.send_modify(|it| it.is_cut_off = false);
     scene.confirm();
     assert!(scene.votes() && scene.renews().await);
     assert_eq!(scene.server.lock().connections, 1);
@@ -184,11 +184,11 @@ async fn the_restart_guard_of_a_new_primary_counts_from_the_failover() {
 async fn after_a_disputed_failover_renewals_and_votes_wait_for_a_sentinel_majority() {
     let mut scene = Scene::new().await;
     scene.name("new", Duration::ZERO);
-    scene.standing.send_modify(|it| it.is_disputed = true);
+    scene.status.send_modify(|it| it.is_disputed = true);
     sleep(8 * SECOND).await;
     assert!(!scene.renews().await);
     scene
-        .standing
+        .status
         .send_modify(|it| (it.is_disputed, it.agreed_at) = (false, Some(now())));
     assert!(!scene.renews().await);
     sleep(SECOND).await;
@@ -202,7 +202,7 @@ async fn after_a_disputed_failover_renewals_and_votes_wait_for_a_sentinel_majori
 #[tokio::test(start_paused = true)]
 async fn a_regained_sentinel_majority_does_not_quarantine_an_unchanged_primary() {
     let scene = Scene::new().await;
-    scene.standing.send_modify(|it| it.agreed_at = Some(now()));
+    scene.status.send_modify(|it| it.agreed_at = Some(now()));
     sleep(6 * SECOND).await;
     assert!(scene.votes() && scene.renews().await);
 }

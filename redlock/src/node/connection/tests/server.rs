@@ -260,7 +260,7 @@ async fn or_never(outcome: Option<Outcome>) -> Outcome {
 impl Session for Link {
     type RawResponse = Vec<Response>;
 
-    async fn introduce(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
+    async fn handshake(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
         let delay = (self.server.lock().delay)();
         sleep(delay).await;
         let is_open = self.number > self.server.lock().closed;
@@ -286,7 +286,7 @@ impl Session for Link {
         }
     }
 
-    fn replies(_: &[Pending], response: Self::RawResponse) -> Vec<Response> {
+    fn decode_replies(_: &[Pending], response: Self::RawResponse) -> Vec<Response> {
         response
     }
 
@@ -294,7 +294,7 @@ impl Session for Link {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    async fn notice(&mut self) -> Result<Notice, NodeError> {
+    async fn next_notice(&mut self) -> Result<Notice, NodeError> {
         let calls = self.server.lock().log.len();
         self.server.lock().listened_at.push(calls);
         std::future::pending().await

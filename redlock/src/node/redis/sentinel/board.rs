@@ -10,14 +10,14 @@ use tokio::sync::watch;
 use crate::clock::Moment;
 use crate::error::NodeError;
 use crate::node::Warning;
-use crate::node::primary::Standing;
+use crate::node::primary::PrimaryStatus;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url::sentinel::SentinelUrl;
 
 /// How often each Sentinel is asked. A confirmation lasts twice as long, so the next one usually
 /// arrives in time.
-pub(super) const INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What the tasks and the connections of one node share.
 pub(super) struct Board {
@@ -27,11 +27,11 @@ pub(super) struct Board {
     pub(super) reports: watch::Sender<Vec<Report>>,
     /// Marked as changed at each attempt to connect to the primary, and while it seems cut off.
     pub(super) connecting: watch::Sender<()>,
-    /// Marked as changed when a new connection needs fresh [`Details`].
+    /// Marked as changed when a new connection needs fresh [`PrimaryDetails`].
     pub(super) details_wanted: watch::Sender<()>,
     pub(super) warnings: Mutex<Option<Arc<[Warning]>>>,
     /// The latest standing of any connection.
-    pub(super) standing: Mutex<Standing>,
+    pub(super) status: Mutex<PrimaryStatus>,
 }
 
 /// The outcome of the latest question to a Sentinel. `None` while the first one is open.
@@ -46,12 +46,12 @@ pub(super) struct Vote {
     /// When the client last asked for the details.
     pub(super) details_asked_at: Moment,
     /// `None` if the user may only ask for the address.
-    pub(super) details: Option<Details>,
+    pub(super) details: Option<PrimaryDetails>,
 }
 
 /// What `SENTINEL MASTER` tells.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Details {
+pub(super) struct PrimaryDetails {
     /// The `config-epoch`, which rises with each failover.
     pub(super) epoch: u64,
     /// For how long the Sentinel had named the server, at `received_at`.
@@ -70,7 +70,7 @@ impl Board {
             connecting: watch::Sender::new(()),
             details_wanted: watch::Sender::new(()),
             warnings: Mutex::new(None),
-            standing: Mutex::default(),
+            status: Mutex::default(),
             url,
             dialer,
         }
@@ -78,7 +78,7 @@ impl Board {
 
     /// Returns how to reach the primary at `address`.
     pub(super) fn primary_at(&self, address: &Address) -> ConnectionInfo {
-        let server = address.like(&self.url.sentinels[0]);
+        let server = address.to_connection_info(&self.url.sentinels[0]);
         server.set_redis_settings(self.url.primary.clone())
     }
 }

@@ -15,29 +15,29 @@ use super::tally::Tally;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Progress;
-use crate::node::redis::hosts::{Address, Failure, combined};
+use crate::node::redis::grace_period::{GracePeriod, TICK_INTERVAL};
+use crate::node::redis::hosts::{Address, HostFailure, combine_failures};
 use crate::node::redis::introspect;
-use crate::node::redis::patience::{Patience, TICK};
 use crate::node::redis::session::RedisSession;
 
 /// How long the client waits after a majority for votes that could shorten the restart guard, and
 /// for connections that could show a further address of the primary.
-const STRAGGLERS: Duration = Duration::from_millis(250);
+const STRAGGLER_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The chosen server.
-pub(super) struct Choice {
+pub(super) struct ChosenPrimary {
     pub(super) addresses: Vec<Address>,
     pub(super) age: Option<Duration>,
     /// Votes from before this moment do not count.
     pub(super) since: Moment,
-    pub(super) patience: Patience,
+    pub(super) grace_period: GracePeriod,
 }
 
 /// Returns a connection to the primary.
-pub(super) async fn choose(
+pub(super) async fn connect_to_primary(
     board: &Board,
     progress: &Progress,
-) -> Result<(RedisSession, Choice), NodeError> {
+) -> Result<(RedisSession, ChosenPrimary), NodeError> {
     board.connecting.send_replace(());
     let mut changes = board.reports.subscribe();
     let mut opening = FuturesUnordered::new();
@@ -46,25 +46,25 @@ pub(super) async fn choose(
         candidates: Vec::new(),
         opened_at: None,
         majority_at: None,
-        patience: Patience::new(Clock::System.now()),
+        grace_period: GracePeriod::new(Clock::System.now()),
     };
     loop {
         let reports = changes.borrow_and_update().clone();
         for vote in reports.iter().flatten().flatten() {
-            if let Some(number) = discovery.add(&vote.address) {
+            if let Some(number) = discovery.add_candidate(&vote.address) {
                 let address = vote.address.clone();
-                opening.push(async move { (number, open(board, &address).await) });
+                opening.push(async move { (number, open_primary(board, &address).await) });
             }
         }
-        if let Some(outcome) = discovery.decide(&reports, Clock::System.now()) {
-            return outcome;
+        if let Some(result) = discovery.decide(&reports, Clock::System.now()) {
+            return result;
         }
-        progress.explain(discovery.awaited());
+        progress.set_explanation(discovery.describe_wait());
         tokio::select! {
             biased;
-            Some((number, opened)) = opening.next() => discovery.note(number, opened),
+            Some((number, opened)) = opening.next() => discovery.record_connection(number, opened),
             _ = changes.changed() => {}
-            () = sleep(TICK) => {}
+            () = sleep(TICK_INTERVAL) => {}
         }
     }
 }
@@ -76,23 +76,23 @@ struct Discovery<'a> {
     opened_at: Option<Moment>,
     /// When a majority first named a connected candidate.
     majority_at: Option<Moment>,
-    patience: Patience,
+    grace_period: GracePeriod,
 }
 
 /// An address that a Sentinel has named.
 struct Candidate {
     address: Address,
     /// `None` while the client connects.
-    opened: Option<Result<Opened, NodeError>>,
+    opened: Option<Result<PrimaryConnection, NodeError>>,
 }
 
 /// A connection to a server that is a primary.
-struct Opened {
+struct PrimaryConnection {
     session: RedisSession,
     run_id: Option<String>,
 }
 
-type Outcome = Result<(RedisSession, Choice), NodeError>;
+type DiscoveryResult = Result<(RedisSession, ChosenPrimary), NodeError>;
 
 impl Candidate {
     fn run_id(&self) -> Option<&str> {
@@ -110,8 +110,12 @@ impl Candidate {
 
 impl Discovery<'_> {
     /// Returns the number of a new candidate for `address`, unless there is one already.
-    fn add(&mut self, address: &Address) -> Option<usize> {
-        if self.candidates.iter().any(|it| it.address == *address) {
+    fn add_candidate(&mut self, address: &Address) -> Option<usize> {
+        if self
+            .candidates
+            .iter()
+            .any(|candidate| candidate.address == *address)
+        {
             return None;
         }
         self.candidates.push(Candidate {
@@ -121,18 +125,18 @@ impl Discovery<'_> {
         Some(self.candidates.len() - 1)
     }
 
-    fn note(&mut self, number: usize, opened: Result<Opened, NodeError>) {
+    fn record_connection(&mut self, number: usize, opened: Result<PrimaryConnection, NodeError>) {
         if opened.is_ok() {
             let now = Clock::System.now();
             self.opened_at = Some(now);
-            self.patience.not_before(now);
+            self.grace_period.not_before(now);
             self.board.details_wanted.send_replace(());
         }
         self.candidates[number].opened = Some(opened);
     }
 
     /// Returns all addresses that lead to the server of candidate number `number`.
-    fn server(&self, number: usize) -> Vec<Address> {
+    fn addresses_of(&self, number: usize) -> Vec<Address> {
         let own = &self.candidates[number];
         let is_same = |other: &&Candidate| {
             other.address == own.address || own.run_id().is_some() && other.run_id() == own.run_id()
@@ -142,112 +146,140 @@ impl Discovery<'_> {
     }
 
     /// Returns `None` if the client must wait.
-    fn decide(&mut self, reports: &[Report], now: Moment) -> Option<Outcome> {
+    fn decide(&mut self, reports: &[Report], now: Moment) -> Option<DiscoveryResult> {
         let tally = Tally::new(reports, |vote| {
             Some(vote.details_asked_at) >= self.opened_at
         });
-        let has_waited = self.patience.is_over(now);
-        let errors = || reports.iter().flatten().filter_map(|it| it.as_ref().err());
+        let has_waited = self.grace_period.is_over(now);
+        let errors = || {
+            reports
+                .iter()
+                .flatten()
+                .filter_map(|report| report.as_ref().err())
+        };
         if tally.votes().is_empty() {
             // A silent Sentinel may only be slow, so wait for it unless another one has rejected
             // the client for good.
-            let failed = errors().filter(|it| *it.cause() != Cause::Timeout).count();
-            let is_hopeless =
+            let failed = errors()
+                .filter(|error| *error.cause() != Cause::Timeout)
+                .count();
+            let should_give_up =
                 failed == reports.len() || has_waited && errors().any(NodeError::is_lasting);
-            return is_hopeless.then(|| Err(self.error_of_sentinels(reports)));
+            return should_give_up.then(|| Err(self.sentinels_error(reports)));
         }
         let is_complete = errors().count() + tally.votes().len() == reports.len();
-        let has_majority = |number: &usize| tally.confirmed_at(&self.server(*number)).is_some();
+        let has_majority =
+            |number: &usize| tally.confirmed_at(&self.addresses_of(*number)).is_some();
         if let Some(winner) = (0..self.candidates.len()).find(has_majority) {
-            let age = tally.age(&self.server(winner), now);
+            let age = tally.age(&self.addresses_of(winner), now);
             let is_young = age.is_some_and(|age| Some(age) < self.board.dialer.restart_guard());
-            let may_be_alias = self.candidates.iter().any(|it| it.opened.is_none());
+            let may_be_alias = self
+                .candidates
+                .iter()
+                .any(|candidate| candidate.opened.is_none());
             if self.candidates[winner].is_open() && (is_young && !is_complete || may_be_alias) {
                 let since = *self.majority_at.get_or_insert(now);
-                if now.since(since) < STRAGGLERS {
+                if now.since(since) < STRAGGLER_TIMEOUT {
                     return None;
                 }
             }
-            return self.first_primary(&[winner], &tally, now);
+            return self.take_first_connected(&[winner], &tally, now);
         }
         if !has_waited {
             return None;
         }
-        self.first_primary(&self.newest(&tally), &tally, now)
+        self.take_first_connected(&self.newest_candidates(&tally), &tally, now)
     }
 
     /// Returns the numbers of the candidates with the highest epoch. A replica counts only if all
     /// candidates are replicas.
-    fn newest(&self, tally: &Tally<'_>) -> Vec<usize> {
+    fn newest_candidates(&self, tally: &Tally<'_>) -> Vec<usize> {
         let rank = |number: usize| {
             let candidate = &self.candidates[number];
             let is_named = tally
                 .votes()
                 .iter()
-                .any(|it| it.address == candidate.address);
+                .any(|vote| vote.address == candidate.address);
             let is_replica = candidate
                 .error()
-                .is_some_and(|it| *it.cause() == Cause::Replica);
-            (is_named, !is_replica, tally.epoch(&self.server(number)))
+                .is_some_and(|error| *error.cause() == Cause::Replica);
+            (
+                is_named,
+                !is_replica,
+                tally.highest_epoch(&self.addresses_of(number)),
+            )
         };
         let all = || 0..self.candidates.len();
         let highest = all().map(rank).max();
-        all().filter(|it| Some(rank(*it)) == highest).collect()
+        all()
+            .filter(|number| Some(rank(*number)) == highest)
+            .collect()
     }
 
     /// Returns the first of the `chosen` candidates that is connected, or an error if all of them
     /// have failed.
-    fn first_primary(
+    fn take_first_connected(
         &mut self,
         chosen: &[usize],
         tally: &Tally<'_>,
         now: Moment,
-    ) -> Option<Outcome> {
-        let Some(&number) = chosen.iter().find(|it| self.candidates[**it].is_open()) else {
+    ) -> Option<DiscoveryResult> {
+        let Some(&number) = chosen
+            .iter()
+            .find(|number| self.candidates[**number].is_open())
+        else {
             let failure = |number: &usize| {
                 let candidate = &self.candidates[*number];
                 let server = self.board.primary_at(&candidate.address);
-                Some(Failure::new("primary", &server, candidate.error()?.clone()))
+                Some(HostFailure::new(
+                    "primary",
+                    &server,
+                    candidate.error()?.clone(),
+                ))
             };
             let failures: Vec<_> = chosen.iter().map(failure).collect::<Option<_>>()?;
-            return Some(Err(combined(&failures)));
+            return Some(Err(combine_failures(&failures)));
         };
-        let addresses = self.server(number);
-        let choice = Choice {
+        let addresses = self.addresses_of(number);
+        let choice = ChosenPrimary {
             age: tally.age(&addresses, now),
             addresses,
             since: self.opened_at?,
-            patience: self.patience,
+            grace_period: self.grace_period,
         };
         let opened = self.candidates[number].opened.take()?;
         Some(opened.map(|opened| (opened.session, choice)))
     }
 
     /// Says which servers the client waits for.
-    fn awaited(&self) -> String {
-        match self.candidates.iter().find(|it| it.opened.is_none()) {
+    fn describe_wait(&self) -> String {
+        match self
+            .candidates
+            .iter()
+            .find(|candidate| candidate.opened.is_none())
+        {
             Some(candidate) => format!("the primary {} is slow", candidate.address),
             None => "the Sentinels are slow".to_owned(),
         }
     }
 
-    fn error_of_sentinels(&self, reports: &[Report]) -> NodeError {
+    fn sentinels_error(&self, reports: &[Report]) -> NodeError {
         let failure = |(sentinel, report): (_, &Report)| match report {
-            Some(Err(error)) => Failure::new("Sentinel", sentinel, error.clone()),
-            _ => Failure::silent("Sentinel", sentinel),
+            Some(Err(error)) => HostFailure::new("Sentinel", sentinel, error.clone()),
+            _ => HostFailure::no_response("Sentinel", sentinel),
         };
         let sentinels = self.board.url.sentinels.iter().zip(reports);
-        combined(&sentinels.map(failure).collect::<Vec<_>>())
+        combine_failures(&sentinels.map(failure).collect::<Vec<_>>())
     }
 }
 
 /// Connects to `address`, and fails if the server is a replica.
-async fn open(board: &Board, address: &Address) -> Result<Opened, NodeError> {
+async fn open_primary(board: &Board, address: &Address) -> Result<PrimaryConnection, NodeError> {
     let info = board.primary_at(address);
     let session = RedisSession::open(&board.dialer, &info, &Progress::new()).await?;
     let mut run_id = None;
-    for question in introspect::role_questions() {
-        let asking = session.query(question);
+    for command in introspect::role_commands() {
+        let asking = session.query(command);
         match asking.await {
             Ok(response) if introspect::is_replica(&response) => {
                 return Err(NodeError::new(Cause::Replica, "it is a replica now"));
@@ -260,7 +292,7 @@ async fn open(board: &Board, address: &Address) -> Result<Opened, NodeError> {
             Err(error) => return Err(error),
         }
     }
-    Ok(Opened { session, run_id })
+    Ok(PrimaryConnection { session, run_id })
 }
 
 #[cfg(test)]
@@ -278,20 +310,20 @@ mod tests {
             candidates: Vec::new(),
             opened_at: None,
             majority_at: None,
-            patience: Patience::new(began),
+            grace_period: GracePeriod::new(began),
         };
         for (name, state) in ('a'..).zip(servers.chars()) {
-            let number = discovery.add(&address(name)).unwrap();
+            let number = discovery.add_candidate(&address(name)).unwrap();
             let opened = match state {
                 '?' => continue,
                 '-' => Err(NodeError::new(Cause::Refused, "")),
                 'r' => Err(NodeError::new(Cause::Replica, "")),
-                _ => Ok(Opened {
+                _ => Ok(PrimaryConnection {
                     session: session(|_| Ok(Value::Nil)),
                     run_id: state.is_ascii_digit().then(|| state.to_string()),
                 }),
             };
-            discovery.note(number, opened);
+            discovery.record_connection(number, opened);
         }
         discovery
     }
@@ -341,7 +373,7 @@ mod tests {
         assert!(discovery.decide(&reports("aaa", began), began).is_none());
         let minority = reports("a--", Clock::System.now());
         for tick in 0..=10_u32 {
-            let now = began.after(tick * TICK);
+            let now = began.after(tick * TICK_INTERVAL);
             assert!(discovery.decide(&minority, now).is_none());
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use redis::{Cmd, Value};
 
-use super::board::{Board, Details, Report, Vote};
+use super::board::{Board, PrimaryDetails, Report, Vote};
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
@@ -43,7 +43,7 @@ pub(super) fn reports(votes: &str, asked_at: Moment) -> Vec<Report> {
             address: address(server),
             asked_at,
             details_asked_at: asked_at,
-            details: Some(Details {
+            details: Some(PrimaryDetails {
                 epoch: server.into(),
                 age: Duration::ZERO,
                 received_at: asked_at,

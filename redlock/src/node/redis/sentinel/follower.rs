@@ -8,46 +8,46 @@ use redis::Value;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::board::{Board, INTERVAL, Report};
-use super::discovery::Choice;
-use super::replicas::{FEWEST_SENTINELS, Replicas};
+use super::board::{Board, POLL_INTERVAL, Report};
+use super::discovery::ChosenPrimary;
+use super::replicas::{MIN_SENTINELS, ReplicaCheck};
 use super::tally::Tally;
-use super::warnings::{self, Support};
+use super::warnings::{self, PrimarySupport};
 use crate::clock::{Clock, Moment};
 use crate::failpoint::planted;
 use crate::node::connection::{Call, CallError};
-use crate::node::primary::{CONFIRMATION, Primary, Standing};
+use crate::node::primary::{CONFIRMATION, Primary, PrimaryStatus};
+use crate::node::redis::grace_period::{MAX_TICK_GAP, TICK_INTERVAL};
 use crate::node::redis::introspect;
-use crate::node::redis::patience::{LONGEST_GAP, TICK};
-use crate::node::redis::session::{Sender, is_never_allowed};
+use crate::node::redis::session::{CommandSender, is_never_allowed};
 
 /// Follows the votes on the server of one connection.
 pub(super) struct Follower {
     board: Arc<Board>,
-    choice: Choice,
-    standing: Standing,
+    choice: ChosenPrimary,
+    status: PrimaryStatus,
     /// Whether the client has connected without a majority, and none has agreed since.
     awaits_agreement: bool,
     /// Whether rule 5 applies: the URL has enough Sentinels, and `INFO` has not been forbidden.
     checks_replicas: bool,
     /// Sends a command over the locks' connection.
-    send: Sender,
-    replicas: Replicas,
+    send: CommandSender,
+    replicas: ReplicaCheck,
     /// The open question about the replicas.
-    question: Option<Call<Value>>,
+    replica_query: Option<Call<Value>>,
 }
 
 impl Follower {
     /// Returns the chosen server, and the task that keeps its standing up to date.
     pub(super) fn start(
         board: Arc<Board>,
-        choice: Choice,
-        send: Sender,
+        choice: ChosenPrimary,
+        send: CommandSender,
     ) -> (Primary, impl Future<Output = ()>) {
         let mut reports = board.reports.subscribe();
         let now = Clock::System.now();
         let mut follower = Self::new(board, choice, send, &reports.borrow_and_update(), now);
-        let (sender, standing) = watch::channel(follower.standing.clone());
+        let (sender, status) = watch::channel(follower.status.clone());
         let primary = Primary {
             addresses: follower
                 .choice
@@ -57,20 +57,20 @@ impl Follower {
                 .collect(),
             age: follower.choice.age,
             short_down_after: warnings::short_down_after(&reports.borrow()),
-            standing,
+            status,
         };
         let following = async move {
-            while follower.standing.successor.is_none() {
+            while follower.status.successor.is_none() {
                 tokio::select! {
                     biased;
-                    Some(answer) = OptionFuture::from(follower.question.as_mut()) => {
-                        follower.note_replicas(&answer, Clock::System.now());
+                    Some(answer) = OptionFuture::from(follower.replica_query.as_mut()) => {
+                        follower.record_replica_answer(&answer, Clock::System.now());
                     }
-                    _ = timeout(TICK, reports.changed()) => {}
+                    _ = timeout(TICK_INTERVAL, reports.changed()) => {}
                 }
                 follower.update(&reports.borrow_and_update(), Clock::System.now());
-                if *sender.borrow() != follower.standing {
-                    sender.send_replace(follower.standing.clone());
+                if *sender.borrow() != follower.status {
+                    sender.send_replace(follower.status.clone());
                 }
             }
         };
@@ -79,21 +79,21 @@ impl Follower {
 
     fn new(
         board: Arc<Board>,
-        choice: Choice,
-        send: Sender,
+        choice: ChosenPrimary,
+        send: CommandSender,
         reports: &[Report],
         now: Moment,
     ) -> Self {
-        let replicas = Replicas::new(&board.standing.lock(), now);
+        let replicas = ReplicaCheck::new(&board.status.lock(), now);
         let mut follower = Self {
-            checks_replicas: board.url.sentinels.len() >= FEWEST_SENTINELS,
+            checks_replicas: board.url.sentinels.len() >= MIN_SENTINELS,
             board,
             choice,
-            standing: Standing::default(),
+            status: PrimaryStatus::default(),
             awaits_agreement: false,
             send,
             replicas,
-            question: None,
+            replica_query: None,
         };
         let has_majority = follower.update(reports, now);
         follower.awaits_agreement = !has_majority;
@@ -102,66 +102,69 @@ impl Follower {
 
     /// Updates the standing and the warnings. Returns whether a majority names the server.
     fn update(&mut self, reports: &[Report], now: Moment) -> bool {
-        let Self {
-            choice, standing, ..
-        } = self;
+        let Self { choice, status, .. } = self;
         let tally = Tally::new(reports, |vote| vote.asked_at >= choice.since);
         let confirmed_at = tally.confirmed_at(&choice.addresses);
         let confirmed_at = confirmed_at.or(planted("sentinels-asked-once").then_some(now));
         if let Some(asked_at) = confirmed_at {
             let until = asked_at.after(CONFIRMATION);
-            standing.confirm_until(until);
+            status.confirm_until(until);
             if now <= until {
-                self.replicas.forget();
+                self.replicas.reset();
             }
             // The wait for a majority begins with the next question.
-            choice.patience.not_before(asked_at.after(INTERVAL));
+            choice
+                .grace_period
+                .not_before(asked_at.after(POLL_INTERVAL));
             if std::mem::take(&mut self.awaits_agreement) {
-                standing.agreed_at = Some(now);
+                status.agreed_at = Some(now);
             }
         } else if self.awaits_agreement {
             // The Sentinels were divided when the client connected. Another connection helps only
             // if they agree now.
-            standing.successor = tally.winner().map(ToString::to_string);
+            status.successor = tally.winner().map(ToString::to_string);
         } else {
             let other = tally.majority_against(&choice.addresses);
-            standing.successor = other.map(ToString::to_string);
+            status.successor = other.map(ToString::to_string);
         }
-        standing.is_disputed = confirmed_at.is_none() && tally.disputes(&choice.addresses);
-        let support = if choice.patience.is_over(now) && standing.successor.is_none() {
-            self.go_on_without_majority(now)
+        status.is_disputed = confirmed_at.is_none() && tally.disputes(&choice.addresses);
+        let support = if choice.grace_period.is_over(now) && status.successor.is_none() {
+            self.continue_without_majority(now)
         } else {
-            Support::Majority
+            PrimarySupport::Majority
         };
-        self.standing.is_cut_off = support == Support::CutOff;
-        self.board.standing.lock().clone_from(&self.standing);
+        self.status.is_cut_off = support == PrimarySupport::CutOff;
+        self.board.status.lock().clone_from(&self.status);
         warnings::update(&self.board, reports, &self.choice.addresses, support);
         confirmed_at.is_some()
     }
 
-    fn go_on_without_majority(&mut self, now: Moment) -> Support {
+    fn continue_without_majority(&mut self, now: Moment) -> PrimarySupport {
         if !self.checks_replicas || planted("replicas-not-checked") {
             // Responses count unconfirmed. But that ends with a pause of the client, during which
             // the Sentinels may have switched.
-            self.standing.confirmed_until = Some(now.after(LONGEST_GAP));
-            return Support::Unchecked;
+            self.status.confirmed_until = Some(now.after(MAX_TICK_GAP));
+            return PrimarySupport::Unchecked;
         }
-        if self.replicas.ask(self.standing.confirmed_until, now) {
-            self.question = Some((self.send)(introspect::replicas_question()));
+        if self
+            .replicas
+            .start_query_if_due(self.status.confirmed_until, now)
+        {
+            self.replica_query = Some((self.send)(introspect::replication_command()));
         }
-        if self.replicas.are_missing(now) {
-            Support::CutOff
+        if self.replicas.must_stop_locks(now) {
+            PrimarySupport::CutOff
         } else {
-            Support::Replica
+            PrimarySupport::Replica
         }
     }
 
-    fn note_replicas(&mut self, answer: &Result<Value, CallError>, now: Moment) {
-        self.question = None;
+    fn record_replica_answer(&mut self, answer: &Result<Value, CallError>, now: Moment) {
+        self.replica_query = None;
         self.checks_replicas = !is_never_allowed(answer);
-        let is_good = answer.as_ref().is_ok_and(introspect::is_followed);
-        match self.replicas.answer(is_good, now) {
-            Some(until) => self.standing.confirm_until(until),
+        let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
+        match self.replicas.record_answer(is_good, now) {
+            Some(until) => self.status.confirm_until(until),
             // After a cut, new connections reach the Sentinels sooner than the old ones do.
             None => self.board.connecting.send_replace(()),
         }
@@ -172,23 +175,23 @@ impl Follower {
 mod tests {
     use super::super::fakes::{address, board, reports, timeline};
     use super::*;
-    use crate::node::redis::patience::Patience;
+    use crate::node::redis::grace_period::GracePeriod;
 
     /// Follows the server `a`, on a connection that has come up at `since`.
     fn connect(board: Arc<Board>, votes: &str, since: Moment) -> Follower {
-        let choice = Choice {
+        let choice = ChosenPrimary {
             addresses: vec![address('a')],
             age: None,
             since,
-            patience: Patience::new(since),
+            grace_period: GracePeriod::new(since),
         };
-        let send: Sender = Arc::new(|_| Box::pin(std::future::pending()));
+        let send: CommandSender = Arc::new(|_| Box::pin(std::future::pending()));
         Follower::new(board, choice, send, &reports(votes, since), since)
     }
 
     /// Keeps the client running from `from` to `to`, while the `reports` stay the same.
     fn run(follower: &mut Follower, reports: &[Report], from: Moment, to: Moment) {
-        let ticks = (0_u32..).map(|tick| from.after(tick * TICK));
+        let ticks = (0_u32..).map(|tick| from.after(tick * TICK_INTERVAL));
         for now in ticks.take_while(|now| *now < to).chain([to]) {
             follower.update(reports, now);
         }
@@ -209,10 +212,10 @@ mod tests {
         ] {
             let mut follower = connect(board(3), first, at(0));
             run(&mut follower, &reports(later, at(50)), at(100), at(200));
-            let standing = follower.standing;
-            assert_eq!(standing.agreed_at, agreed_at, "{first}, {later}");
-            assert_eq!(standing.is_disputed, is_disputed, "{first}, {later}");
-            assert_eq!(standing.successor.as_deref(), successor, "{first}, {later}");
+            let status = follower.status;
+            assert_eq!(status.agreed_at, agreed_at, "{first}, {later}");
+            assert_eq!(status.is_disputed, is_disputed, "{first}, {later}");
+            assert_eq!(status.successor.as_deref(), successor, "{first}, {later}");
         }
     }
 
@@ -222,7 +225,7 @@ mod tests {
         let mut follower = connect(board(3), "???", at(100));
         for (asked_at, until) in [(99, None), (100, Some(at(1_100)))] {
             follower.update(&reports("aaa", at(asked_at)), at(300));
-            assert_eq!(follower.standing.confirmed_until, until);
+            assert_eq!(follower.status.confirmed_until, until);
         }
     }
 
@@ -237,7 +240,7 @@ mod tests {
             let mut follower = connect(board(2), "aa", at(0));
             run(&mut follower, &reports(votes, at(500)), at(0), at(now));
             assert_eq!(
-                follower.standing.confirmed_until,
+                follower.status.confirmed_until,
                 Some(at(until)),
                 "{votes} at {now}"
             );
@@ -253,11 +256,14 @@ mod tests {
         let stale = reports("aaa", at(0));
         let mut follower = connect(Arc::clone(&board), "aaa", at(0));
         run(&mut follower, &stale, at(0), at(1_500));
-        follower.note_replicas(&info(""), at(1_500));
+        follower.record_replica_answer(&info(""), at(1_500));
         follower.update(&stale, at(1_500));
-        assert!(follower.standing.is_cut_off);
+        assert!(follower.status.is_cut_off);
         assert!(connecting.has_changed().unwrap());
-        assert!(follower.question.is_none(), "the next one is not due yet");
+        assert!(
+            follower.replica_query.is_none(),
+            "the next one is not due yet"
+        );
 
         let mut follower = connect(board, "a--", at(1_600));
         run(
@@ -266,11 +272,11 @@ mod tests {
             at(1_600),
             at(2_600),
         );
-        follower.note_replicas(&info("slave0:ip=b,state=online,lag=0"), at(2_600));
-        assert_eq!(follower.standing.confirmed_until, None);
-        assert!(follower.standing.is_cut_off);
+        follower.record_replica_answer(&info("slave0:ip=b,state=online,lag=0"), at(2_600));
+        assert_eq!(follower.status.confirmed_until, None);
+        assert!(follower.status.is_cut_off);
 
         follower.update(&reports("aa-", at(2_600)), at(2_700));
-        assert!(!follower.standing.is_cut_off && !follower.replicas.are_missing(at(2_700)));
+        assert!(!follower.status.is_cut_off && !follower.replicas.must_stop_locks(at(2_700)));
     }
 }

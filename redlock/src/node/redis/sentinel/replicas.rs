@@ -3,28 +3,28 @@
 
 use std::time::Duration;
 
-use super::board::INTERVAL;
+use super::board::POLL_INTERVAL;
 use crate::clock::Moment;
-use crate::node::primary::{CONFIRMATION, Standing};
+use crate::node::primary::{CONFIRMATION, PrimaryStatus};
 
 /// The rule applies to URLs with at least this many Sentinels. With fewer, one dead machine could
 /// take both the majority and the only replica with it.
-pub(super) const FEWEST_SENTINELS: usize = 3;
+pub(super) const MIN_SENTINELS: usize = 3;
 
 /// For how long one report of a replica can keep the answers good.
-const REPORT_LIFE: Duration = Duration::from_secs(3);
+const REPLICA_REPORT_TTL: Duration = Duration::from_secs(3);
 
 /// The questions of one connection about the replicas of its server.
-pub(super) struct Replicas {
+pub(super) struct ReplicaCheck {
     /// When the open question was sent. There is only one at a time.
     asked_at: Option<Moment>,
     /// The next question must wait until then.
     next_at: Option<Moment>,
-    state: State,
+    state: ReplicaState,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum ReplicaState {
     /// A good answer counts.
     Trusted,
     /// Locks have stopped.
@@ -34,64 +34,70 @@ enum State {
     Returning { since: Moment },
 }
 
-impl Replicas {
+impl ReplicaCheck {
     /// Begins the questions of a new connection. A stop in the `earlier` standing of the node goes
     /// on.
-    pub(super) fn new(earlier: &Standing, now: Moment) -> Self {
+    pub(super) fn new(earlier: &PrimaryStatus, now: Moment) -> Self {
         let has_stopped = earlier.is_cut_off || has_lapsed(earlier.confirmed_until, now);
         Self {
             asked_at: None,
             next_at: None,
             state: if has_stopped {
-                State::Missing
+                ReplicaState::Missing
             } else {
-                State::Trusted
+                ReplicaState::Trusted
             },
         }
     }
 
     /// Returns whether a question is due, and notes that it is sent. Responses have counted until
     /// `confirmed_until`.
-    pub(super) fn ask(&mut self, confirmed_until: Option<Moment>, now: Moment) -> bool {
+    pub(super) fn start_query_if_due(
+        &mut self,
+        confirmed_until: Option<Moment>,
+        now: Moment,
+    ) -> bool {
         if self.asked_at.is_some() || Some(now) < self.next_at {
             return false;
         }
         // The server may have been paused together with this client.
         let was_paused = match self.state {
-            State::Trusted => has_lapsed(confirmed_until, now),
-            State::Missing | State::Returning { .. } => self
+            ReplicaState::Trusted => has_lapsed(confirmed_until, now),
+            ReplicaState::Missing | ReplicaState::Returning { .. } => self
                 .next_at
                 .is_some_and(|due| now.since(due) > CONFIRMATION),
         };
         if was_paused {
-            self.state = State::Missing;
+            self.state = ReplicaState::Missing;
         }
         self.asked_at = Some(now);
-        self.next_at = Some(now.after(INTERVAL));
+        self.next_at = Some(now.after(POLL_INTERVAL));
         true
     }
 
     /// Notes the answer to the open question. Returns until when it lets responses count.
-    pub(super) fn answer(&mut self, is_good: bool, now: Moment) -> Option<Moment> {
+    pub(super) fn record_answer(&mut self, is_good: bool, now: Moment) -> Option<Moment> {
         let is_good = is_good && !self.is_overdue(now);
         let asked_at = self.asked_at.take()?;
         self.state = match self.state {
-            _ if !is_good => State::Missing,
-            State::Missing => State::Returning { since: now },
-            State::Returning { since } if asked_at.since(since) >= REPORT_LIFE => State::Trusted,
+            _ if !is_good => ReplicaState::Missing,
+            ReplicaState::Missing => ReplicaState::Returning { since: now },
+            ReplicaState::Returning { since } if asked_at.since(since) >= REPLICA_REPORT_TTL => {
+                ReplicaState::Trusted
+            }
             unchanged => unchanged,
         };
-        (self.state == State::Trusted).then(|| asked_at.after(CONFIRMATION))
+        (self.state == ReplicaState::Trusted).then(|| asked_at.after(CONFIRMATION))
     }
 
     /// Notes that a majority confirms the server, so earlier answers no longer matter.
-    pub(super) fn forget(&mut self) {
-        self.state = State::Trusted;
+    pub(super) fn reset(&mut self) {
+        self.state = ReplicaState::Trusted;
     }
 
     /// Whether locks must stop.
-    pub(super) fn are_missing(&self, now: Moment) -> bool {
-        self.state != State::Trusted || self.is_overdue(now)
+    pub(super) fn must_stop_locks(&self, now: Moment) -> bool {
+        self.state != ReplicaState::Trusted || self.is_overdue(now)
     }
 
     fn is_overdue(&self, now: Moment) -> bool {
@@ -101,7 +107,7 @@ impl Replicas {
 
 /// Whether responses have not counted for so long that the Sentinels may have switched.
 fn has_lapsed(confirmed_until: Option<Moment>, now: Moment) -> bool {
-    confirmed_until.is_some_and(|until| now.since(until) >= REPORT_LIFE)
+    confirmed_until.is_some_and(|until| now.since(until) >= REPLICA_REPORT_TTL)
 }
 
 #[cfg(test)]
@@ -112,17 +118,20 @@ mod tests {
     #[test]
     fn a_following_replica_confirms_the_primary_for_a_second_from_the_question() {
         let at = timeline();
-        let mut replicas = Replicas::new(&Standing::default(), at(0));
-        assert!(replicas.ask(None, at(0)));
-        assert_eq!(replicas.answer(true, at(300)), Some(at(1_000)));
-        assert!(!replicas.ask(None, at(499)));
-        assert!(replicas.ask(None, at(500)));
-        assert!(!replicas.ask(None, at(1_500)), "a question is open");
-        assert!(!replicas.are_missing(at(1_500)));
-        assert!(replicas.are_missing(at(1_501)));
-        assert_eq!(replicas.answer(true, at(1_501)), None);
-        replicas.forget();
-        assert!(!replicas.are_missing(at(1_501)));
+        let mut replicas = ReplicaCheck::new(&PrimaryStatus::default(), at(0));
+        assert!(replicas.start_query_if_due(None, at(0)));
+        assert_eq!(replicas.record_answer(true, at(300)), Some(at(1_000)));
+        assert!(!replicas.start_query_if_due(None, at(499)));
+        assert!(replicas.start_query_if_due(None, at(500)));
+        assert!(
+            !replicas.start_query_if_due(None, at(1_500)),
+            "a question is open"
+        );
+        assert!(!replicas.must_stop_locks(at(1_500)));
+        assert!(replicas.must_stop_locks(at(1_501)));
+        assert_eq!(replicas.record_answer(true, at(1_501)), None);
+        replicas.reset();
+        assert!(!replicas.must_stop_locks(at(1_501)));
     }
 
     #[test]
@@ -131,12 +140,15 @@ mod tests {
         for (is_cut_off, now, stops) in
             [(false, 2_999, false), (false, 3_000, true), (true, 0, true)]
         {
-            let earlier = Standing {
+            let earlier = PrimaryStatus {
                 confirmed_until: Some(at(0)),
                 is_cut_off,
-                ..Standing::default()
+                ..PrimaryStatus::default()
             };
-            assert_eq!(Replicas::new(&earlier, at(now)).are_missing(at(now)), stops);
+            assert_eq!(
+                ReplicaCheck::new(&earlier, at(now)).must_stop_locks(at(now)),
+                stops
+            );
         }
     }
 
@@ -152,16 +164,16 @@ mod tests {
             ("+.......++++++++", "y.......nnnnnnny"),
         ] {
             let at = timeline();
-            let mut replicas = Replicas::new(&Standing::default(), at(0));
+            let mut replicas = ReplicaCheck::new(&PrimaryStatus::default(), at(0));
             let mut confirmed_until = None;
             let turn = |(turn, answer): (u64, char)| {
                 if answer == '.' {
                     return '.';
                 }
                 let (asked, answered) = (at(turn * 500), at(turn * 500 + 100));
-                assert!(replicas.ask(confirmed_until, asked));
-                let until = replicas.answer(answer == '+', answered);
-                assert_eq!(replicas.are_missing(answered), until.is_none());
+                assert!(replicas.start_query_if_due(confirmed_until, asked));
+                let until = replicas.record_answer(answer == '+', answered);
+                assert_eq!(replicas.must_stop_locks(answered), until.is_none());
                 confirmed_until = confirmed_until.max(until);
                 until.map_or('n', |_| 'y')
             };
@@ -178,13 +190,13 @@ mod tests {
             ([0, 1_500, 2_999], false),
             ([0, 1_501, 3_000], false),
         ] {
-            let mut replicas = Replicas::new(&Standing::default(), at(0));
-            replicas.state = State::Missing;
+            let mut replicas = ReplicaCheck::new(&PrimaryStatus::default(), at(0));
+            replicas.state = ReplicaState::Missing;
             for now in times.map(&at) {
-                assert!(replicas.ask(None, now));
-                replicas.answer(true, now);
+                assert!(replicas.start_query_if_due(None, now));
+                replicas.record_answer(true, now);
             }
-            assert_eq!(replicas.state == State::Trusted, ends, "{times:?}");
+            assert_eq!(replicas.state == ReplicaState::Trusted, ends, "{times:?}");
         }
     }
 }

@@ -33,7 +33,7 @@ impl<'a> Tally<'a> {
         &self.votes
     }
 
-    fn naming(&self, server: &[Address]) -> impl Iterator<Item = &'a Vote> {
+    fn votes_for(&self, server: &[Address]) -> impl Iterator<Item = &'a Vote> {
         let votes = self.votes.iter().copied();
         votes.filter(|vote| server.contains(&vote.address))
     }
@@ -41,7 +41,7 @@ impl<'a> Tally<'a> {
     /// Returns the latest moment after which a majority was asked, and has named `server`. `None`
     /// if no majority names it.
     pub(super) fn confirmed_at(&self, server: &[Address]) -> Option<Moment> {
-        let times = descending(self.naming(server).map(|vote| vote.asked_at));
+        let times = sort_descending(self.votes_for(server).map(|vote| vote.asked_at));
         times.get(self.majority - 1).copied()
     }
 
@@ -56,13 +56,13 @@ impl<'a> Tally<'a> {
     pub(super) fn majority_against(&self, server: &[Address]) -> Option<&'a Address> {
         let addresses = self.votes.iter().map(|vote| &vote.address);
         addresses
-            .filter(|it| !server.contains(it))
+            .filter(|address| !server.contains(address))
             .nth(self.majority - 1)
     }
 
     /// Whether a Sentinel names another server than `server`.
     pub(super) fn disputes(&self, server: &[Address]) -> bool {
-        self.naming(server).count() < self.votes.len()
+        self.votes_for(server).count() < self.votes.len()
     }
 
     /// Returns for how long a majority has named `server`. If fewer Sentinels tell their time, it
@@ -72,19 +72,21 @@ impl<'a> Tally<'a> {
     /// failover back. With all three votes, one Sentinel that has restarted does not lower it
     /// either.
     pub(super) fn age(&self, server: &[Address], now: Moment) -> Option<Duration> {
-        let details = self.naming(server).filter_map(|vote| vote.details);
-        let ages = descending(details.map(|it| it.age.saturating_add(now.since(it.received_at))));
+        let details = self.votes_for(server).filter_map(|vote| vote.details);
+        let ages = sort_descending(
+            details.map(|details| details.age.saturating_add(now.since(details.received_at))),
+        );
         ages.get(self.majority - 1).or(ages.last()).copied()
     }
 
     /// Returns the highest epoch with which a Sentinel names `server`.
-    pub(super) fn epoch(&self, server: &[Address]) -> Option<u64> {
-        let details = self.naming(server).filter_map(|vote| vote.details);
+    pub(super) fn highest_epoch(&self, server: &[Address]) -> Option<u64> {
+        let details = self.votes_for(server).filter_map(|vote| vote.details);
         details.map(|details| details.epoch).max()
     }
 }
 
-fn descending<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
+fn sort_descending<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
     let mut values: Vec<_> = values.collect();
     values.sort_unstable_by(|a, b| b.cmp(a));
     values
@@ -92,7 +94,7 @@ fn descending<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::board::Details;
+    use super::super::board::PrimaryDetails;
     use super::*;
     use crate::clock::Clock;
 
@@ -105,7 +107,7 @@ mod tests {
     /// `now`.
     fn vote(port: u16, age: u64, asked: u64, now: Moment) -> Report {
         let [address] = server(port);
-        let details = Details {
+        let details = PrimaryDetails {
             epoch: 0,
             age: Duration::from_secs(age),
             received_at: now,

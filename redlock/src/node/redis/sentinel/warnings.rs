@@ -3,22 +3,23 @@
 use std::time::Duration;
 
 use super::board::{Board, Report};
-use super::replicas::FEWEST_SENTINELS;
+use super::replicas::MIN_SENTINELS;
 use crate::background;
-use crate::node::primary::{LEAST_DOWN_AFTER, cut_off};
+use crate::node::primary::{LEAST_DOWN_AFTER, cut_off_message};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
 use crate::node::{Warning, WarningKind};
 
-const NO_AGE: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a \
+const NO_DETAILS_WARNING: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a \
     new process cannot detect a recent failover, and a lock can end up with two holders";
-const TWO: &str = "the URL has two Sentinels, so one failed Sentinel leaves no majority; use three";
-const SHORT_GUARD: &str = "the restart guard is off or shorter than its default, so a failover can give a lock two \
+const TWO_SENTINELS_WARNING: &str =
+    "the URL has two Sentinels, so one failed Sentinel leaves no majority; use three";
+const SHORT_RESTART_GUARD_WARNING: &str = "the restart guard is off or shorter than its default, so a failover can give a lock two \
      holders";
 
 /// What lets the responses of the primary count.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Support {
+pub(super) enum PrimarySupport {
     /// A majority of the Sentinels, or the client still waits for one.
     Majority,
     /// A replica that follows the primary.
@@ -34,28 +35,33 @@ pub(super) enum Support {
 pub(super) fn short_down_after(reports: &[Report]) -> Option<Duration> {
     let votes = reports.iter().flatten().flatten();
     let shortest = votes.filter_map(|vote| vote.details?.down_after).min()?;
-    (shortest < LEAST_DOWN_AFTER && reports.len() >= FEWEST_SENTINELS).then_some(shortest)
+    (shortest < LEAST_DOWN_AFTER && reports.len() >= MIN_SENTINELS).then_some(shortest)
 }
 
 /// Puts the present warnings on the board, and logs the new ones. The client uses the server with
 /// these `addresses`.
-pub(super) fn update(board: &Board, reports: &[Report], addresses: &[Address], support: Support) {
-    let present = find(board, reports, addresses, support);
+pub(super) fn update(
+    board: &Board,
+    reports: &[Report],
+    addresses: &[Address],
+    support: PrimarySupport,
+) {
+    let current = current_warnings(board, reports, addresses, support);
     let mut stored = board.warnings.lock();
     let earlier = stored.as_deref().unwrap_or_default();
-    if earlier == present {
+    if earlier == current {
         return;
     }
-    let new: Vec<_> = present
+    let new: Vec<_> = current
         .iter()
-        .filter(|it| !earlier.contains(it))
+        .filter(|warning| !earlier.contains(warning))
         .cloned()
         .collect();
     let lacked_majority = earlier
         .iter()
         .any(|warning| matches!(warning.kind, WarningKind::NoMajority | WarningKind::CutOff));
-    let has_majority_again = lacked_majority && support == Support::Majority;
-    *stored = Some(present.into());
+    let has_majority_again = lacked_majority && support == PrimarySupport::Majority;
+    *stored = Some(current.into());
     drop(stored);
     let node = board.url.name.clone();
     background::log(move || {
@@ -68,17 +74,17 @@ pub(super) fn update(board: &Board, reports: &[Report], addresses: &[Address], s
     });
 }
 
-fn find(
+fn current_warnings(
     board: &Board,
     reports: &[Report],
     addresses: &[Address],
-    support: Support,
+    support: PrimarySupport,
 ) -> Vec<Warning> {
     let mut warnings = Vec::new();
     warnings.extend(
         addresses
             .first()
-            .and_then(|it| without_majority(it, support)),
+            .and_then(|address| no_majority_warning(address, support)),
     );
     for (sentinel, report) in board.url.sentinels.iter().zip(reports) {
         let problem = match report {
@@ -88,31 +94,36 @@ fn find(
             }
             _ => continue,
         };
-        let text = format!("Sentinel {}: {problem}", url::name(sentinel.addr()));
+        let text = format!("Sentinel {}: {problem}", url::node_name(sentinel.addr()));
         warnings.push(Warning::new(WarningKind::Advice, text));
     }
     let details = || reports.iter().flatten().flatten().map(|vote| vote.details);
     if details().any(|details| details.is_none()) {
-        warnings.push(Warning::new(WarningKind::SecondHolder, NO_AGE));
+        warnings.push(Warning::new(WarningKind::SecondHolder, NO_DETAILS_WARNING));
     }
     let listed = reports.len();
     let known = details().flatten().map(|details| details.sentinels).max();
-    warnings.extend(known.and_then(|known| unlisted(listed, known)));
+    warnings.extend(known.and_then(|known| unlisted_sentinels_warning(listed, known)));
     if listed == 2 {
-        warnings.push(Warning::new(WarningKind::Advice, TWO));
+        warnings.push(Warning::new(WarningKind::Advice, TWO_SENTINELS_WARNING));
     }
-    if board.dialer.has_short_guard() {
-        warnings.push(Warning::new(WarningKind::SecondHolder, SHORT_GUARD));
+    if board.dialer.has_short_restart_guard() {
+        warnings.push(Warning::new(
+            WarningKind::SecondHolder,
+            SHORT_RESTART_GUARD_WARNING,
+        ));
     }
     warnings
 }
 
-fn without_majority(address: &Address, support: Support) -> Option<Warning> {
+fn no_majority_warning(address: &Address, support: PrimarySupport) -> Option<Warning> {
     let condition = match support {
-        Support::Majority => return None,
-        Support::CutOff => return Some(Warning::new(WarningKind::CutOff, cut_off(address))),
-        Support::Replica => " while a replica follows it",
-        Support::Unchecked => "",
+        PrimarySupport::Majority => return None,
+        PrimarySupport::CutOff => {
+            return Some(Warning::new(WarningKind::CutOff, cut_off_message(address)));
+        }
+        PrimarySupport::Replica => " while a replica follows it",
+        PrimarySupport::Unchecked => "",
     };
     let text = format!(
         "no majority of the Sentinels confirms the primary {address}; locking continues \
@@ -122,7 +133,7 @@ fn without_majority(address: &Address, support: Support) -> Option<Warning> {
 }
 
 /// Returns a warning if the URL lists fewer Sentinels than they know of.
-fn unlisted(listed: usize, known: usize) -> Option<Warning> {
+fn unlisted_sentinels_warning(listed: usize, known: usize) -> Option<Warning> {
     let text = match listed {
         _ if listed >= known => return None,
         1 => format!(

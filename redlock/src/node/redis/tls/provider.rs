@@ -5,22 +5,22 @@ use std::sync::Arc;
 use redis::{ErrorKind, RedisResult};
 use rustls::crypto::CryptoProvider;
 
-pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider; call `install_default()` on \
+pub(super) const NO_PROVIDER_MESSAGE: &str = "rustls has no crypto provider; call `install_default()` on \
     your provider first, or enable the feature `tls` of the crate `redlock`";
 
 /// Returns the provider for a connection that this crate opens.
-pub(super) fn get() -> RedisResult<Arc<CryptoProvider>> {
+pub(super) fn crypto_provider() -> RedisResult<Arc<CryptoProvider>> {
     let installed = CryptoProvider::get_default().cloned();
-    let missing = || (ErrorKind::InvalidClientConfig, NO_PROVIDER).into();
-    installed.or_else(fallback).ok_or_else(missing)
+    let missing = || (ErrorKind::InvalidClientConfig, NO_PROVIDER_MESSAGE).into();
+    installed.or_else(fallback_provider).ok_or_else(missing)
 }
 
 /// Installs a provider for the process, unless it has one. Only connections that the redis crate
 /// opens need this. That crate makes rustls install a provider anyway, and rustls then panics if
 /// several are compiled in.
-pub(in crate::node::redis) fn install() -> RedisResult<()> {
+pub(in crate::node::redis) fn install_provider() -> RedisResult<()> {
     // Ignore the error, which only means that the process has a provider already.
-    let _ = Arc::unwrap_or_clone(get()?).install_default();
+    let _ = Arc::unwrap_or_clone(crypto_provider()?).install_default();
     Ok(())
 }
 
@@ -30,14 +30,14 @@ pub(in crate::node::redis) fn install() -> RedisResult<()> {
     deprecated,
     reason = "ring lacks post-quantum key exchange, but builds quickly"
 )]
-fn fallback() -> Option<Arc<CryptoProvider>> {
+fn fallback_provider() -> Option<Arc<CryptoProvider>> {
     Some(Arc::new(rustls::crypto::ring::default_provider()))
 }
 
 /// Lets rustls install the provider of its crate features, as every other client of rustls does.
 /// `None` if the features name no provider, or several.
 #[cfg(not(feature = "tls"))]
-fn fallback() -> Option<Arc<CryptoProvider>> {
+fn fallback_provider() -> Option<Arc<CryptoProvider>> {
     static TRIED: std::sync::Once = std::sync::Once::new();
     // Catch the panic by which rustls reports that it has no provider. It would otherwise end the
     // node's connection task.

@@ -2,8 +2,8 @@
 
 use redis::ConnectionInfo;
 
-use super::parts::Parts;
-use super::{CLUSTER_FORM, invalid};
+use super::parts::UrlParts;
+use super::{CLUSTER_FORM, invalid_url};
 use crate::error::ConfigError;
 
 const DEFAULT_PORT: u16 = 6379;
@@ -18,11 +18,12 @@ pub(in crate::node::redis) struct ClusterUrl {
 
 impl ClusterUrl {
     pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
-        Self::read(url).map_err(|reason| invalid(url, format!("{reason}; expected {CLUSTER_FORM}")))
+        Self::parse_parts(url)
+            .map_err(|reason| invalid_url(url, format!("{reason}; expected {CLUSTER_FORM}")))
     }
 
-    fn read(url: &str) -> Result<Self, String> {
-        let parts = Parts::of(url, DEFAULT_PORT)?;
+    fn parse_parts(url: &str) -> Result<Self, String> {
+        let parts = UrlParts::of(url, DEFAULT_PORT)?;
         if !matches!(parts.path, "" | "0") {
             return Err("the URL has a path, but a cluster has only database 0".to_owned());
         }

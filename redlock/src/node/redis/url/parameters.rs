@@ -5,12 +5,12 @@
 use redis::{ConnectionAddr, ConnectionInfo};
 use url::Url;
 
-use super::{SENTINEL_FORM, name};
+use super::{SENTINEL_FORM, node_name};
 
 /// The values with which other clients turn an option off.
-const OFF: [&str; 8] = ["0", "f", "false", "n", "no", "off", "disable", "disabled"];
+const OFF_VALUES: [&str; 8] = ["0", "f", "false", "n", "no", "off", "disable", "disabled"];
 /// Parts of the names of parameters whose value may be a secret.
-const SECRETS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", "key"];
+const SECRET_NAME_PARTS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", "key"];
 
 /// Checks the parameters of `url`, which was read as `info`. Returns a warning if some are ignored.
 ///
@@ -19,7 +19,7 @@ pub(super) fn check(url: &str, info: &ConnectionInfo) -> Result<Option<String>, 
     let Ok(url) = Url::parse(url) else {
         return Ok(None);
     };
-    let mut ignored = Ignored::default();
+    let mut ignored = IgnoredParameters::default();
     for (given, value) in url.query_pairs() {
         let (name, value) = (given.to_lowercase(), value.to_lowercase());
         let is_understood = match (&*name, info.addr()) {
@@ -32,7 +32,7 @@ pub(super) fn check(url: &str, info: &ConnectionInfo) -> Result<Option<String>, 
         if !is_understood {
             ignored.add(&given, &value);
         }
-        ignored.may_be_in_secret |= SECRETS.iter().any(|part| name.contains(part));
+        ignored.may_be_in_secret |= SECRET_NAME_PARTS.iter().any(|part| name.contains(part));
     }
     Ok(ignored.warning(info.addr()))
 }
@@ -61,9 +61,9 @@ fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Resul
 fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Result<bool, String> {
     match address {
         _ if value.is_empty() => Ok(false),
-        _ if OFF.contains(&value) => Ok(true),
+        _ if OFF_VALUES.contains(&value) => Ok(true),
         ConnectionAddr::Tcp(..) => {
-            let secure = self::name(address).replacen("redis", "rediss", 1);
+            let secure = node_name(address).replacen("redis", "rediss", 1);
             Err(format!(
                 "the parameter `{name}` does not turn TLS on, so a password would be sent in plain \
                  text; write {secure}, with the same login and database"
@@ -76,7 +76,7 @@ fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Resu
 
 /// The parameters that have no effect.
 #[derive(Default)]
-struct Ignored {
+struct IgnoredParameters {
     names: Vec<String>,
     has_unnamed: bool,
     /// The names of all ignored parameters, in lower case. The warning chooses its advice by them,
@@ -86,7 +86,7 @@ struct Ignored {
     may_be_in_secret: bool,
 }
 
-impl Ignored {
+impl IgnoredParameters {
     fn add(&mut self, name: &str, value: &str) {
         let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
         let is_plain = name.len() <= 40 && name.bytes().all(is_word) && !value.is_empty();

@@ -6,10 +6,10 @@
 use redis::ConnectionInfo;
 
 use super::text::{has_tls, host_and_port};
-use super::{ENCODING, ONLY_INSECURE, read};
+use super::{ENCODING_ADVICE, ONLY_INSECURE_MESSAGE, parse_connection_info};
 
 /// A URL with several hosts. Its texts are still percent-encoded.
-pub(in crate::node::redis) struct Parts<'a> {
+pub(in crate::node::redis) struct UrlParts<'a> {
     /// The scheme before the `+`.
     scheme: &'a str,
     /// What follows the `+`.
@@ -26,7 +26,7 @@ pub(in crate::node::redis) struct Parts<'a> {
     fragment: &'a str,
 }
 
-impl<'a> Parts<'a> {
+impl<'a> UrlParts<'a> {
     /// Splits `url`. The error quotes no part of it, because any part may belong to a password.
     pub(in crate::node::redis) fn of(url: &'a str, default_port: u16) -> Result<Self, String> {
         let (scheme, rest) = url.split_once("://").unwrap_or_default();
@@ -34,14 +34,18 @@ impl<'a> Parts<'a> {
         let (login, rest) = rest.split_at(rest.find('@').map_or(0, |at| at + 1));
         if rest.contains('@') || login.contains(['/', '?', '#']) {
             return Err(format!(
-                "an `@` may only appear directly before the first host; {ENCODING}"
+                "an `@` may only appear directly before the first host; {ENCODING_ADVICE}"
             ));
         }
         let (rest, fragment) = rest.split_at(rest.find('#').unwrap_or(rest.len()));
         match fragment {
             "" => {}
             "#insecure" if has_tls(url) => {}
-            _ => return Err(format!("{ONLY_INSECURE}, with TLS; {ENCODING}")),
+            _ => {
+                return Err(format!(
+                    "{ONLY_INSECURE_MESSAGE}, with TLS; {ENCODING_ADVICE}"
+                ));
+            }
         }
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -78,7 +82,8 @@ impl<'a> Parts<'a> {
             fragment,
             ..
         } = self;
-        let server = |address| read(&format!("{scheme}://{login}{address}{fragment}"));
+        let server =
+            |address| parse_connection_info(&format!("{scheme}://{login}{address}{fragment}"));
         self.addresses.iter().map(server).collect()
     }
 }

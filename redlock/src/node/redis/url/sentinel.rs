@@ -2,11 +2,11 @@
 
 use redis::{ConnectionInfo, RedisConnectionInfo};
 
-use super::parts::Parts;
-use super::{SENTINEL_FORM, invalid};
+use super::parts::UrlParts;
+use super::{SENTINEL_FORM, invalid_url};
 use crate::error::ConfigError;
 
-const PARAMETERS: &str = "[?sentinel_username=…&sentinel_password=…]";
+const PARAMETERS_FORM: &str = "[?sentinel_username=…&sentinel_password=…]";
 const DEFAULT_PORT: u16 = 26379;
 
 /// Sentinels, and the service whose primary they know.
@@ -22,12 +22,12 @@ pub(in crate::node::redis) struct SentinelUrl {
 
 impl SentinelUrl {
     pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
-        let with_form = |reason| format!("{reason}; expected {SENTINEL_FORM}{PARAMETERS}");
-        Self::read(url).map_err(|reason| invalid(url, with_form(reason)))
+        let with_form = |reason| format!("{reason}; expected {SENTINEL_FORM}{PARAMETERS_FORM}");
+        Self::parse_parts(url).map_err(|reason| invalid_url(url, with_form(reason)))
     }
 
-    fn read(url: &str) -> Result<Self, String> {
-        let parts = Parts::of(url, DEFAULT_PORT)?;
+    fn parse_parts(url: &str) -> Result<Self, String> {
+        let parts = UrlParts::of(url, DEFAULT_PORT)?;
         let (service, database) = parts.path.split_once('/').unwrap_or((parts.path, "0"));
         if service.is_empty() {
             return Err("the name of the service is missing".to_owned());
@@ -41,7 +41,7 @@ impl SentinelUrl {
         let database: u32 = database
             .parse()
             .map_err(|_| "the database after the service name is not a number")?;
-        let login = login_of_sentinels(parts.query)?;
+        let login = parse_sentinel_login(parts.query)?;
         let servers = parts.servers()?;
         let primary = servers[0].redis_settings().clone().set_db(database.into());
         let mut sentinels: Vec<ConnectionInfo> = Vec::new();
@@ -54,21 +54,21 @@ impl SentinelUrl {
         Ok(Self {
             name: format!("{}/{service}", parts.name()),
             sentinels,
-            service: decoded(service),
+            service: percent_decode(service),
             primary,
         })
     }
 }
 
-fn login_of_sentinels(query: &str) -> Result<RedisConnectionInfo, String> {
+fn parse_sentinel_login(query: &str) -> Result<RedisConnectionInfo, String> {
     let mut login = RedisConnectionInfo::default();
-    for parameter in query.split('&').filter(|it| !it.is_empty()) {
+    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         login = match parameter.split_once('=') {
             // Ignore an empty user or password, which an unset variable in a template leaves
             // behind.
             Some(("sentinel_username" | "sentinel_password", "")) => login,
-            Some(("sentinel_username", name)) => login.set_username(decoded(name)),
-            Some(("sentinel_password", password)) => login.set_password(decoded(password)),
+            Some(("sentinel_username", name)) => login.set_username(percent_decode(name)),
+            Some(("sentinel_password", password)) => login.set_password(percent_decode(password)),
             // Do not name an unknown parameter behind the password, because it may be the rest of a
             // password that contains `&`.
             _ if login.password().is_some() => {
@@ -79,7 +79,7 @@ fn login_of_sentinels(query: &str) -> Result<RedisConnectionInfo, String> {
             Some((name, _))
                 if name
                     .bytes()
-                    .all(|it| it.is_ascii_alphabetic() || it == b'_') =>
+                    .all(|byte| byte.is_ascii_alphabetic() || byte == b'_') =>
             {
                 return Err(format!("the parameter `{name}` is unknown"));
             }
@@ -93,7 +93,7 @@ fn login_of_sentinels(query: &str) -> Result<RedisConnectionInfo, String> {
 }
 
 /// Decodes `%XX`. A `+` stays, as in the password before the hosts.
-fn decoded(text: &str) -> String {
+fn percent_decode(text: &str) -> String {
     let pair = format!("={}", text.replace('+', "%2B").replace('&', "%26"));
     let pairs = ::url::form_urlencoded::parse(pair.as_bytes());
     pairs.map(|(_, value)| value).collect()

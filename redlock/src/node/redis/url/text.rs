@@ -10,7 +10,7 @@ pub fn split_urls(list: &str) -> Vec<&str> {
     let mut urls = Vec::new();
     let mut start = 0;
     for (comma, _) in list.match_indices(',') {
-        let next = list[comma..].trim_start_matches(|it: char| it == ',' || it.is_whitespace());
+        let next = list[comma..].trim_start_matches(|c: char| c == ',' || c.is_whitespace());
         if next.is_empty() || scheme(next).is_some() {
             urls.push(list[start..comma].trim());
             start = comma + 1;
@@ -54,7 +54,10 @@ pub(super) fn host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
         _ => (address, None),
     };
     let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let is_host = match host.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+    let is_host = match host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+    {
         Some(bracketed) => bracketed.parse::<Ipv6Addr>().is_ok(),
         None => !host.is_empty() && host.bytes().all(is_name),
     };

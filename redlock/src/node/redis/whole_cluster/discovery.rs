@@ -14,39 +14,39 @@ use tokio::time::{sleep, timeout};
 use self::host_check::HostCheck;
 use super::host::Host;
 use super::hosts::Hosts;
-use super::identity::{self, Identity};
-use super::slots::Slots;
+use super::identity::{self, ClusterIdentity};
+use super::slots::SlotMap;
 use super::warnings::Warnings;
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::Warning;
 use crate::node::connection::Progress;
 use crate::node::redis::dial::Dialer;
-use crate::node::redis::hosts::{Failure, combined};
-use crate::node::redis::patience::{Patience, TICK};
+use crate::node::redis::grace_period::{GracePeriod, TICK_INTERVAL};
+use crate::node::redis::hosts::{HostFailure, combine_failures};
 use crate::node::redis::url::cluster::ClusterUrl;
 
 /// How long the other hosts may take to tell the slots, after one host has rejected the client for
 /// good.
-const OTHER_HOSTS: Duration = Duration::from_secs(1);
+const OTHER_HOSTS_TIMEOUT: Duration = Duration::from_secs(1);
 
-const UNDECIDED: &str =
+const FOREIGN_HOST_MESSAGE: &str =
     "a host of the URL belongs to another cluster, and the known servers do not respond";
 
 /// The cluster of one node. It outlives the node's connections.
 pub(in crate::node::redis) struct Cluster {
     url: ClusterUrl,
-    identity: Mutex<Arc<Identity>>,
+    identity: Mutex<Arc<ClusterIdentity>>,
     /// Belongs to the cluster that the client has used or looked for last.
     host_check: Mutex<Option<HostCheck>>,
     pub(super) warnings: Arc<Warnings>,
 }
 
 /// The first response of a cluster.
-pub(super) struct Entry {
+pub(super) struct EntryPoint {
     /// The server that has responded.
     pub(super) home: Arc<Host>,
-    pub(super) slots: Slots,
+    pub(super) slots: SlotMap,
 }
 
 impl Cluster {
@@ -64,26 +64,26 @@ impl Cluster {
     }
 
     /// Makes later connections look for the cluster with this `identity`.
-    pub(super) fn stay_with(&self, identity: Arc<Identity>, dialer: &Arc<Dialer>) {
+    pub(super) fn stay_with(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
         *self.identity.lock() = Arc::clone(&identity);
         self.check_hosts_against(identity, dialer);
     }
 
     /// Asks for the slots over new connections. Stays with the known cluster, unless none of its
     /// servers responds and the URL leads to another one.
-    pub(super) async fn find(
+    pub(super) async fn discover(
         &self,
         dialer: &Arc<Dialer>,
         progress: &Progress,
-    ) -> Result<(Hosts, Entry), NodeError> {
+    ) -> Result<(Hosts, EntryPoint), NodeError> {
         let hosts_of = |identity| Hosts::new(&self.url.seeds, Arc::clone(dialer), identity);
         let hosts = hosts_of(Arc::clone(&self.identity.lock()));
         self.check_hosts_against(hosts.identity(), dialer);
         match ask_seeds(hosts.seeds()).await {
             Err(error) if identity::is_foreign(&error) => {}
-            outcome => return Ok((hosts, outcome?)),
+            result => return Ok((hosts, result?)),
         }
-        progress.explain(UNDECIDED.to_owned());
+        progress.set_explanation(FOREIGN_HOST_MESSAGE.to_owned());
         if let Some(entry) = find_known_server(&hosts).await {
             return Ok((hosts, entry));
         }
@@ -96,7 +96,7 @@ impl Cluster {
     }
 
     /// Warns from now on if a host of the URL does not belong to the cluster with this `identity`.
-    fn check_hosts_against(&self, identity: Arc<Identity>, dialer: &Arc<Dialer>) {
+    fn check_hosts_against(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
         let mut check = self.host_check.lock();
         if !check.as_ref().is_some_and(|check| check.is_for(&identity)) {
             *check = Some(HostCheck::start(self, identity, Arc::clone(dialer)));
@@ -105,41 +105,41 @@ impl Cluster {
 }
 
 /// Returns the first response of the known cluster, or `None` once its servers count as gone.
-async fn find_known_server(hosts: &Hosts) -> Option<Entry> {
+async fn find_known_server(hosts: &Hosts) -> Option<EntryPoint> {
     let identity = hosts.identity();
     tokio::select! {
         biased;
         entry = ask_until_one_passes(hosts.with_seeds(&identity.members())) => entry,
-        () = until_gone(&identity, hosts.seeds()) => None,
+        () = wait_until_gone(&identity, hosts.seeds()) => None,
     }
 }
 
 /// Returns the first response of `seeds`. Fails at once if one of them belongs to another cluster.
-async fn ask_seeds(seeds: &[Arc<Host>]) -> Result<Entry, NodeError> {
-    let ask = |number: usize| async move { (number, enter_at(&seeds[number]).await) };
+async fn ask_seeds(seeds: &[Arc<Host>]) -> Result<EntryPoint, NodeError> {
+    let ask = |number: usize| async move { (number, fetch_entry_point(&seeds[number]).await) };
     let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
-    let silent = |seed: &Arc<Host>| Failure::silent("host", seed.info());
+    let silent = |seed: &Arc<Host>| HostFailure::no_response("host", seed.info());
     let mut failures: Vec<_> = seeds.iter().map(silent).collect();
     let mut limit = Duration::MAX;
-    while let Ok(Some((number, outcome))) = timeout(limit, asking.next()).await {
-        let error = match outcome {
+    while let Ok(Some((number, result))) = timeout(limit, asking.next()).await {
+        let error = match result {
             Err(error) if !identity::is_foreign(&error) => error,
-            outcome => return outcome,
+            result => return result,
         };
         if error.is_lasting() {
-            limit = OTHER_HOSTS;
+            limit = OTHER_HOSTS_TIMEOUT;
         }
-        failures[number] = Failure::new("host", seeds[number].info(), error);
+        failures[number] = HostFailure::new("host", seeds[number].info(), error);
     }
-    Err(combined(&failures))
+    Err(combine_failures(&failures))
 }
 
-async fn ask_until_one_passes(hosts: Vec<Arc<Host>>) -> Option<Entry> {
+async fn ask_until_one_passes(hosts: Vec<Arc<Host>>) -> Option<EntryPoint> {
     let keep_asking = async |host: Arc<Host>| {
         loop {
-            match enter_at(&host).await {
+            match fetch_entry_point(&host).await {
                 Ok(entry) => return entry,
-                Err(_) => sleep(TICK).await,
+                Err(_) => sleep(TICK_INTERVAL).await,
             }
         }
     };
@@ -148,21 +148,21 @@ async fn ask_until_one_passes(hosts: Vec<Arc<Host>>) -> Option<Entry> {
 }
 
 /// Waits until no server of `identity` has given a passing answer for a second, on any connection.
-async fn until_gone(identity: &Identity, seeds: &[Arc<Host>]) {
+async fn wait_until_gone(identity: &ClusterIdentity, seeds: &[Arc<Host>]) {
     // A host of the URL that is merely silent may still belong to the known cluster, which other
     // clients may be using.
     join_all(seeds.iter().map(|seed| seed.connection())).await;
-    let mut patience = Patience::new(Clock::System.now());
-    while !patience.is_over(Clock::System.now()) {
-        sleep(TICK).await;
+    let mut grace_period = GracePeriod::new(Clock::System.now());
+    while !grace_period.is_over(Clock::System.now()) {
+        sleep(TICK_INTERVAL).await;
         if let Some(seen_at) = identity.seen_at() {
-            patience.not_before(seen_at);
+            grace_period.not_before(seen_at);
         }
     }
 }
 
-async fn enter_at(host: &Arc<Host>) -> Result<Entry, NodeError> {
-    let slots = host.slots().await?;
+async fn fetch_entry_point(host: &Arc<Host>) -> Result<EntryPoint, NodeError> {
+    let slots = host.fetch_slots().await?;
     let home = Arc::clone(host);
-    Ok(Entry { home, slots })
+    Ok(EntryPoint { home, slots })
 }

@@ -11,41 +11,41 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::identity::Identity;
-use super::slots::Slots;
+use super::identity::ClusterIdentity;
+use super::slots::SlotMap;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Progress;
-use crate::node::redis::dial::{Dialer, Link};
+use crate::node::redis::dial::{Dialer, OpenConnection};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::{cluster, errors, session};
 
 /// The least time between two attempts to connect.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const MIN_RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a cluster means by the port 0.
-const NO_ADDRESS: &str = "the cluster has dropped this server's address, because another server \
+const NO_ADDRESS_MESSAGE: &str = "the cluster has dropped this server's address, because another server \
     responds there";
 
 /// `None` while the client connects.
-type State = Option<Result<MultiplexedConnection, NodeError>>;
+type AttemptResult = Option<Result<MultiplexedConnection, NodeError>>;
 
 pub(super) struct Host {
-    server: Server,
-    attempt: Mutex<Option<Attempt>>,
+    connector: Connector,
+    attempt: Mutex<Option<ConnectAttempt>>,
 }
 
 /// How to reach a server, and which cluster it must belong to.
 #[derive(Clone)]
-struct Server {
+struct Connector {
     info: ConnectionInfo,
     dialer: Arc<Dialer>,
-    identity: Arc<Identity>,
+    identity: Arc<ClusterIdentity>,
 }
 
 /// One attempt to connect. It goes on when its callers give up.
-struct Attempt {
-    began: Instant,
-    state: watch::Receiver<State>,
+struct ConnectAttempt {
+    started_at: Instant,
+    state: watch::Receiver<AttemptResult>,
     /// Connects, and then owns the socket.
     _task: JoinSet<()>,
 }
@@ -54,10 +54,10 @@ impl Host {
     pub(super) fn new(
         info: ConnectionInfo,
         dialer: Arc<Dialer>,
-        identity: Arc<Identity>,
+        identity: Arc<ClusterIdentity>,
     ) -> Arc<Self> {
         Arc::new(Self {
-            server: Server {
+            connector: Connector {
                 info,
                 dialer,
                 identity,
@@ -67,17 +67,17 @@ impl Host {
     }
 
     pub(super) fn info(&self) -> &ConnectionInfo {
-        &self.server.info
+        &self.connector.info
     }
 
     pub(super) fn address(&self) -> Address {
-        self.server.address()
+        self.connector.address()
     }
 
     /// Waits for the outcome of the present attempt to connect.
     pub(super) async fn connection(&self) -> Result<MultiplexedConnection, NodeError> {
-        let outcome = self.connection_within(Duration::MAX).await;
-        outcome.unwrap_or_else(|| {
+        let result = self.connection_within(Duration::MAX).await;
+        result.unwrap_or_else(|| {
             Err(NodeError::new(
                 Cause::Refused,
                 "the connection attempt was \
@@ -87,39 +87,43 @@ impl Host {
     }
 
     /// The same, but returns `None` if the attempt is still open `limit` after its start.
-    pub(super) async fn connection_within(&self, limit: Duration) -> State {
-        let (began, mut state) = self.present_attempt();
+    pub(super) async fn connection_within(&self, limit: Duration) -> AttemptResult {
+        let (started_at, mut state) = self.current_attempt();
         if let ended @ Some(_) = &*state.borrow() {
             return ended.clone();
         }
-        let left = limit.saturating_sub(began.elapsed());
+        let left = limit.saturating_sub(started_at.elapsed());
         let ended = timeout(left, state.wait_for(Option::is_some)).await;
         ended.ok()?.ok()?.clone()
     }
 
-    fn present_attempt(&self) -> (Instant, watch::Receiver<State>) {
+    fn current_attempt(&self) -> (Instant, watch::Receiver<AttemptResult>) {
         let mut attempt = self.attempt.lock();
-        attempt.take_if(|it| {
-            matches!(*it.state.borrow(), Some(Err(_))) && it.began.elapsed() >= RETRY_PAUSE
+        attempt.take_if(|attempt| {
+            matches!(*attempt.state.borrow(), Some(Err(_)))
+                && attempt.started_at.elapsed() >= MIN_RECONNECT_INTERVAL
         });
         let attempt = attempt.get_or_insert_with(|| {
             let (sender, state) = watch::channel(None);
             let mut task = JoinSet::new();
-            task.spawn(self.server.clone().run(sender));
-            Attempt {
-                began: Instant::now(),
+            task.spawn(self.connector.clone().run(sender));
+            ConnectAttempt {
+                started_at: Instant::now(),
                 state,
                 _task: task,
             }
         });
-        (attempt.began, attempt.state.clone())
+        (attempt.started_at, attempt.state.clone())
     }
 
     /// Asks the server for the slots of its cluster. If that is another cluster or none, fails and
     /// closes the connection.
-    pub(super) async fn slots(&self) -> Result<Slots, NodeError> {
-        let response = self.server.ask(&mut self.connection().await?).await?;
-        let slots = self.server.check(&response);
+    pub(super) async fn fetch_slots(&self) -> Result<SlotMap, NodeError> {
+        let response = self
+            .connector
+            .query_slots(&mut self.connection().await?)
+            .await?;
+        let slots = self.connector.verify_slots(&response);
         if slots.is_err() {
             *self.attempt.lock() = None;
         }
@@ -127,7 +131,7 @@ impl Host {
     }
 }
 
-impl Server {
+impl Connector {
     fn address(&self) -> Address {
         let (host, port) = match self.info.addr() {
             ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
@@ -139,9 +143,9 @@ impl Server {
     }
 
     /// Connects, and keeps `state` up to date until the connection ends.
-    async fn run(self, state: watch::Sender<State>) {
+    async fn run(self, state: watch::Sender<AttemptResult>) {
         let error = match self.open().await {
-            Ok(Link {
+            Ok(OpenConnection {
                 connection,
                 mut driver,
                 ..
@@ -159,34 +163,38 @@ impl Server {
     }
 
     /// Connects with RESP2, because a cluster sends no notices.
-    async fn open(&self) -> Result<Link, NodeError> {
+    async fn open(&self) -> Result<OpenConnection, NodeError> {
         if self.address().port == 0 {
-            return Err(NodeError::unsent(Cause::NotReady, NO_ADDRESS));
+            return Err(NodeError::unsent(Cause::NotReady, NO_ADDRESS_MESSAGE));
         }
         let settings = self.info.redis_settings().clone().set_skip_set_lib_name();
         let info = self.info.clone().set_redis_settings(settings);
         let progress = Progress::new();
         let connected = self
             .dialer
-            .connect(info, session::config(), &progress)
+            .connect(info, session::connection_config(), &progress)
             .await;
-        let mut link = connected.map_err(|it| errors::connecting_to_cluster(&it, &self.info))?;
+        let mut link =
+            connected.map_err(|error| errors::cluster_connect_error(&error, &self.info))?;
         // NOTE: no call may use the connection before this check. The address may have passed to
         // another cluster, or the host may be frozen although it accepts connections.
-        self.check(&self.ask(&mut link.connection).await?)?;
+        self.verify_slots(&self.query_slots(&mut link.connection).await?)?;
         Ok(link)
     }
 
-    async fn ask(&self, connection: &mut MultiplexedConnection) -> Result<Value, NodeError> {
-        let question = cluster::slots_question();
-        let response = connection.send_packed_command(&question).await;
+    async fn query_slots(
+        &self,
+        connection: &mut MultiplexedConnection,
+    ) -> Result<Value, NodeError> {
+        let command = cluster::slots_command();
+        let response = connection.send_packed_command(&command).await;
         let response = response.and_then(Value::extract_error);
-        response.map_err(|error| errors::connecting_to_cluster(&error, &self.info))
+        response.map_err(|error| errors::cluster_connect_error(&error, &self.info))
     }
 
     /// Returns the slots in `response`, if they belong to the client's cluster.
-    fn check(&self, response: &Value) -> Result<Slots, NodeError> {
-        let slots = Slots::parse(response, &self.address())?;
+    fn verify_slots(&self, response: &Value) -> Result<SlotMap, NodeError> {
+        let slots = SlotMap::parse(response, &self.address())?;
         self.identity.check(&slots)?;
         Ok(slots)
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use redis::ConnectionInfo;
 
 use super::host::Host;
-use super::identity::Identity;
+use super::identity::ClusterIdentity;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 
@@ -17,7 +17,7 @@ pub(super) struct Hosts {
     seeds: Vec<Arc<Host>>,
     by_address: Mutex<HashMap<Address, Arc<Host>>>,
     dialer: Arc<Dialer>,
-    identity: Arc<Identity>,
+    identity: Arc<ClusterIdentity>,
 }
 
 impl Hosts {
@@ -25,13 +25,13 @@ impl Hosts {
     pub(super) fn new(
         seeds: &[ConnectionInfo],
         dialer: Arc<Dialer>,
-        identity: Arc<Identity>,
+        identity: Arc<ClusterIdentity>,
     ) -> Self {
         let host = |info: &ConnectionInfo| {
             Host::new(info.clone(), Arc::clone(&dialer), Arc::clone(&identity))
         };
         let seeds: Vec<_> = seeds.iter().map(host).collect();
-        let by_address = seeds.iter().map(|it| (it.address(), Arc::clone(it)));
+        let by_address = seeds.iter().map(|seed| (seed.address(), Arc::clone(seed)));
         Self {
             by_address: Mutex::new(by_address.collect()),
             seeds,
@@ -40,7 +40,7 @@ impl Hosts {
         }
     }
 
-    pub(super) fn identity(&self) -> Arc<Identity> {
+    pub(super) fn identity(&self) -> Arc<ClusterIdentity> {
         Arc::clone(&self.identity)
     }
 
@@ -48,12 +48,12 @@ impl Hosts {
         &self.seeds
     }
 
-    pub(super) fn at(&self, address: &Address) -> Arc<Host> {
+    pub(super) fn get_or_add(&self, address: &Address) -> Arc<Host> {
         let mut by_address = self.by_address.lock();
         if let Some(host) = by_address.get(address) {
             return Arc::clone(host);
         }
-        let info = address.like(self.seeds[0].info());
+        let info = address.to_connection_info(self.seeds[0].info());
         let host = Host::new(info, Arc::clone(&self.dialer), Arc::clone(&self.identity));
         by_address.insert(address.clone(), Arc::clone(&host));
         host
@@ -61,7 +61,7 @@ impl Hosts {
 
     /// Returns the hosts at `addresses`, followed by the URL's hosts.
     pub(super) fn with_seeds(&self, addresses: &[Address]) -> Vec<Arc<Host>> {
-        let hosts = addresses.iter().map(|address| self.at(address));
+        let hosts = addresses.iter().map(|address| self.get_or_add(address));
         hosts.chain(self.seeds.iter().cloned()).collect()
     }
 

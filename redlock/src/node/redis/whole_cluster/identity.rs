@@ -6,46 +6,46 @@ use std::collections::HashSet;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::slots::Slots;
+use super::slots::SlotMap;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::redis::hosts::Address;
 
-const FOREIGN: &str = "the server lists none of the primaries that this client knows, so its \
+const FOREIGN_SERVER_MESSAGE: &str = "the server lists none of the primaries that this client knows, so its \
     address may now belong to another cluster";
 
 /// The servers of one cluster, by the last answer that has passed. The first answer always passes.
 #[derive(Default)]
-pub(super) struct Identity {
-    known: Mutex<Known>,
+pub(super) struct ClusterIdentity {
+    known: Mutex<KnownServers>,
     /// Notified whenever an answer comes from another cluster.
-    foreign_answers: Notify,
+    foreign_responses: Notify,
 }
 
 #[derive(Clone, Default)]
-struct Known {
+struct KnownServers {
     ids: HashSet<String>,
     members: Vec<Address>,
     seen_at: Option<Moment>,
 }
 
-impl Identity {
+impl ClusterIdentity {
     /// Waits until an answer has come from another cluster since the last call.
-    pub(super) async fn foreign_answer(&self) {
-        self.foreign_answers.notified().await;
+    pub(super) async fn wait_for_foreign_response(&self) {
+        self.foreign_responses.notified().await;
     }
 
     /// Returns a copy whose checks have no effect on the client.
     pub(super) fn snapshot(&self) -> Self {
         Self {
             known: Mutex::new(self.known.lock().clone()),
-            foreign_answers: Notify::new(),
+            foreign_responses: Notify::new(),
         }
     }
 
     /// Fails if `slots` belong to another cluster. Otherwise remembers their servers.
-    pub(super) fn check(&self, slots: &Slots) -> Result<(), NodeError> {
+    pub(super) fn check(&self, slots: &SlotMap) -> Result<(), NodeError> {
         let mut known = self.known.lock();
         let ids = slots.ids();
         if !ids.primaries.is_empty() {
@@ -53,8 +53,8 @@ impl Identity {
             // cluster keeps its id.
             let is_known = ids.primaries.iter().any(|id| known.ids.contains(id));
             if !is_known && !known.ids.is_empty() && !planted("any-cluster-trusted") {
-                self.foreign_answers.notify_one();
-                let error = NodeError::unsent(Cause::NotReady, FOREIGN);
+                self.foreign_responses.notify_one();
+                let error = NodeError::unsent(Cause::NotReady, FOREIGN_SERVER_MESSAGE);
                 return Err(error.with_kind(FailureKind::ForeignCluster));
             }
             known.ids = ids.primaries.union(&ids.replicas).cloned().collect();
@@ -87,7 +87,7 @@ mod tests {
 
     /// Returns one shard, whose servers have the letters of `ids` as their ids. The first one is
     /// the primary, and `-` is a server without an id.
-    fn shard(ids: &str) -> Slots {
+    fn shard(ids: &str) -> SlotMap {
         let server = |id: char| {
             let mut fields = vec![Value::BulkString("host".into()), Value::Int(7000)];
             fields.extend((id != '-').then(|| Value::BulkString(id.to_string().into())));
@@ -96,12 +96,12 @@ mod tests {
         let range = [0, 9].map(Value::Int).into_iter();
         let range = Value::Array(range.chain(ids.chars().map(server)).collect());
         let (host, port) = ("sender".to_owned(), 1);
-        Slots::parse(&Value::Array(vec![range]), &Address { host, port }).unwrap()
+        SlotMap::parse(&Value::Array(vec![range]), &Address { host, port }).unwrap()
     }
 
     #[test]
     fn a_slot_map_passes_only_with_a_known_primary_or_without_ids() {
-        let identity = Identity::default();
+        let identity = ClusterIdentity::default();
         for (ids, passes, case) in [
             ("ab", true, "the first answer"),
             ("xy", false, "another cluster"),

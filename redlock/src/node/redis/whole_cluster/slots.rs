@@ -5,67 +5,74 @@ use std::collections::HashSet;
 use redis::{FromRedisValue as _, Value};
 
 use crate::error::{Cause, NodeError};
-use crate::node::redis::cluster::SLOTS;
+use crate::node::redis::cluster::SLOT_COUNT;
 use crate::node::redis::hosts::Address;
 
-const NO_SLOTS: &str = "the server reports no slots, so it may have left the cluster";
-pub(super) const NO_NAME: &str = "a primary announces no host name; with \
+const NO_SLOTS_MESSAGE: &str = "the server reports no slots, so it may have left the cluster";
+pub(super) const NO_HOST_NAME_MESSAGE: &str = "a primary announces no host name; with \
     cluster-preferred-endpoint-type hostname, each server needs a cluster-announce-hostname";
 
 /// The servers of a cluster, and their slots. At least one slot has a primary.
-pub(super) struct Slots {
+pub(super) struct SlotMap {
     /// Primaries and replicas.
     members: Vec<Address>,
     /// For each slot, the place of its primary in `members`.
     owners: Vec<Option<usize>>,
-    ids: Ids,
+    ids: NodeIds,
 }
 
 /// The node ids of a cluster's servers. Some proxies tell none.
 #[derive(Default)]
-pub(super) struct Ids {
+pub(super) struct NodeIds {
     pub(super) primaries: HashSet<String>,
     pub(super) replicas: HashSet<String>,
 }
 
-impl Slots {
+impl SlotMap {
     /// Reads the `response` of the server at `sender`. Fails if it has the address of no primary,
     /// as after `CLUSTER RESET`.
     pub(super) fn parse(response: &Value, sender: &Address) -> Result<Self, NodeError> {
-        let detail = match Self::read(response, sender) {
+        let detail = match Self::parse_ranges(response, sender) {
             Some(slots) if slots.owners.iter().any(Option::is_some) => return Ok(slots),
-            Some(slots) if !slots.ids.primaries.is_empty() => NO_NAME,
-            _ => NO_SLOTS,
+            Some(slots) if !slots.ids.primaries.is_empty() => NO_HOST_NAME_MESSAGE,
+            _ => NO_SLOTS_MESSAGE,
         };
         Err(NodeError::unsent(Cause::NotReady, detail))
     }
 
-    fn read(response: &Value, sender: &Address) -> Option<Self> {
+    fn parse_ranges(response: &Value, sender: &Address) -> Option<Self> {
         let mut slots = Self {
             members: Vec::new(),
-            owners: vec![None; SLOTS.into()],
-            ids: Ids::default(),
+            owners: vec![None; SLOT_COUNT.into()],
+            ids: NodeIds::default(),
         };
         for range in response.as_sequence()? {
             let [first, last, primary, replicas @ ..] = range.as_sequence()? else {
                 return None;
             };
             let slot = |value| usize::from_redis_value_ref(value).ok();
-            let owner = server(primary, sender).map(|it| slots.place(it));
+            let owner =
+                parse_address(primary, sender).map(|address| slots.find_or_add_member(address));
             slots
                 .owners
                 .get_mut(slot(first)?..=slot(last)?)?
                 .fill(owner);
-            for replica in replicas.iter().filter_map(|it| server(it, sender)) {
-                slots.place(replica);
+            for replica in replicas
+                .iter()
+                .filter_map(|replica| parse_address(replica, sender))
+            {
+                slots.find_or_add_member(replica);
             }
-            slots.ids.primaries.extend(id(primary));
-            slots.ids.replicas.extend(replicas.iter().filter_map(id));
+            slots.ids.primaries.extend(parse_id(primary));
+            slots
+                .ids
+                .replicas
+                .extend(replicas.iter().filter_map(parse_id));
         }
         Some(slots)
     }
 
-    pub(super) fn ids(&self) -> &Ids {
+    pub(super) fn ids(&self) -> &NodeIds {
         &self.ids
     }
 
@@ -74,10 +81,13 @@ impl Slots {
     }
 
     pub(super) fn primaries(&self) -> Vec<Address> {
-        let mut places: Vec<_> = self.owners.iter().flatten().collect();
-        places.sort_unstable();
-        places.dedup();
-        places.iter().map(|it| self.members[**it].clone()).collect()
+        let mut indexes: Vec<_> = self.owners.iter().flatten().collect();
+        indexes.sort_unstable();
+        indexes.dedup();
+        indexes
+            .iter()
+            .map(|index| self.members[**index].clone())
+            .collect()
     }
 
     pub(super) fn owner(&self, slot: u16) -> Option<&Address> {
@@ -85,12 +95,12 @@ impl Slots {
     }
 
     pub(super) fn assign(&mut self, slot: u16, primary: Address) {
-        self.owners[usize::from(slot)] = Some(self.place(primary));
+        self.owners[usize::from(slot)] = Some(self.find_or_add_member(primary));
     }
 
     /// Returns the place of `address` among the members, and adds it if it is new.
-    fn place(&mut self, address: Address) -> usize {
-        let known = self.members.iter().position(|it| *it == address);
+    fn find_or_add_member(&mut self, address: Address) -> usize {
+        let known = self.members.iter().position(|member| *member == address);
         known.unwrap_or_else(|| {
             self.members.push(address);
             self.members.len() - 1
@@ -98,23 +108,23 @@ impl Slots {
     }
 }
 
-fn server(description: &Value, sender: &Address) -> Option<Address> {
+fn parse_address(description: &Value, sender: &Address) -> Option<Address> {
     let [host, port, ..] = description.as_sequence()? else {
         return None;
     };
     let host = Option::<String>::from_redis_value_ref(host).ok()?;
     let port = u16::from_redis_value_ref(port).ok()?;
-    announced(&host.unwrap_or_default(), port, sender)
+    announced_address(&host.unwrap_or_default(), port, sender)
 }
 
-fn id(description: &Value) -> Option<String> {
+fn parse_id(description: &Value) -> Option<String> {
     let id = String::from_redis_value_ref(description.as_sequence()?.get(2)?).ok()?;
     (!id.is_empty()).then_some(id)
 }
 
 /// Returns the address that `sender` means by `host` and `port`. Without a host it means its own,
 /// and `?` is an unknown one.
-pub(super) fn announced(host: &str, port: u16, sender: &Address) -> Option<Address> {
+pub(super) fn announced_address(host: &str, port: u16, sender: &Address) -> Option<Address> {
     let host = match host.trim_matches(['[', ']']) {
         "?" => return None,
         "" | "0.0.0.0" | "::" => sender.host.clone(),
@@ -127,14 +137,14 @@ pub(super) fn announced(host: &str, port: u16, sender: &Address) -> Option<Addre
 mod tests {
     use super::*;
 
-    fn parse(ranges: &[(i64, i64, Value)]) -> Option<Slots> {
+    fn parse(ranges: &[(i64, i64, Value)]) -> Option<SlotMap> {
         let range = |(first, last, host): &(i64, i64, Value)| {
             let primary = Value::Array(vec![host.clone(), Value::Int(7000)]);
             Value::Array(vec![Value::Int(*first), Value::Int(*last), primary])
         };
         let (host, port) = ("sender".to_owned(), 1);
         let response = Value::Array(ranges.iter().map(range).collect());
-        Slots::parse(&response, &Address { host, port }).ok()
+        SlotMap::parse(&response, &Address { host, port }).ok()
     }
 
     fn host(name: &str) -> Value {

@@ -9,7 +9,7 @@ use crate::background;
 use crate::node::redis::hosts::Address;
 use crate::node::{Warning, WarningKind};
 
-const MOVED: &str = "the known servers of the cluster were gone, and the URL leads to another \
+const MOVED_WARNING: &str = "the known servers of the cluster were gone, and the URL leads to another \
     cluster, so locks now go to that cluster, which does not know the old cluster's locks";
 
 /// The warnings of one node.
@@ -37,8 +37,8 @@ impl Warnings {
 
     /// Notes that the client has moved to the cluster of its URL. The warning stays.
     pub(super) fn record_move(&self) {
-        *self.current.lock() = [Warning::new(WarningKind::SecondHolder, MOVED)].into();
-        self.log(MOVED.to_owned());
+        *self.current.lock() = [Warning::new(WarningKind::SecondHolder, MOVED_WARNING)].into();
+        self.log(MOVED_WARNING.to_owned());
     }
 
     /// Notes which `host` of the URL belongs to another cluster, or that none does. The warning is
@@ -51,7 +51,7 @@ impl Warnings {
         let mut warnings = current.to_vec();
         warnings.retain(|warning| warning.kind != WarningKind::ForeignHost);
         if let Some(host) = host {
-            let text = foreign_host(host);
+            let text = foreign_host_warning(host);
             self.log(text.clone());
             warnings.push(Warning::new(WarningKind::ForeignHost, text));
         }
@@ -64,7 +64,7 @@ impl Warnings {
     }
 }
 
-fn foreign_host(host: &Address) -> String {
+fn foreign_host_warning(host: &Address) -> String {
     format!(
         "the URL's host {host} leads to another cluster, but this client stays with its old one, \
          so a new process can take the same locks in the other cluster. If that is the right \

@@ -18,7 +18,7 @@ use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 use crate::node::redis::whole_cluster::host::Host;
 use crate::node::redis::whole_cluster::hosts::Hosts;
-use crate::node::redis::whole_cluster::identity::{self, Identity};
+use crate::node::redis::whole_cluster::identity::{self, ClusterIdentity};
 
 /// How long after an answer from another cluster the hosts are checked. A former primary that has
 /// just woken up or restarted looks like another cluster until it hears of the failover.
@@ -33,28 +33,33 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The task that checks the hosts of the URL whenever a server has failed the check of one
 /// identity. It ends when this value is dropped.
 pub(super) struct HostCheck {
-    identity: Arc<Identity>,
+    identity: Arc<ClusterIdentity>,
     task: Option<AbortHandle>,
 }
 
 impl HostCheck {
-    pub(super) fn start(cluster: &Cluster, identity: Arc<Identity>, dialer: Arc<Dialer>) -> Self {
+    pub(super) fn start(
+        cluster: &Cluster,
+        identity: Arc<ClusterIdentity>,
+        dialer: Arc<Dialer>,
+    ) -> Self {
         let seeds = cluster.url.seeds.clone();
         let warnings = Arc::clone(&cluster.warnings);
         let watched = Arc::clone(&identity);
         warnings.set_foreign_host(None);
         let checking = async move {
             loop {
-                watched.foreign_answer().await;
+                watched.wait_for_foreign_response().await;
                 sleep(CHECK_DELAY).await;
                 loop {
                     let snapshot = Arc::new(watched.snapshot());
-                    let finding = check(Hosts::new(&seeds, Arc::clone(&dialer), snapshot)).await;
+                    let finding =
+                        check_hosts(Hosts::new(&seeds, Arc::clone(&dialer), snapshot)).await;
                     warnings.set_foreign_host(match &finding {
-                        Finding::ForeignHost(host) => Some(host),
-                        Finding::AllPass | Finding::Unclear => None,
+                        HostCheckResult::ForeignHost(host) => Some(host),
+                        HostCheckResult::AllPass | HostCheckResult::Unclear => None,
                     });
-                    if matches!(finding, Finding::AllPass) {
+                    if matches!(finding, HostCheckResult::AllPass) {
                         break;
                     }
                     sleep(CHECK_INTERVAL).await;
@@ -65,7 +70,7 @@ impl HostCheck {
         Self { identity, task }
     }
 
-    pub(super) fn is_for(&self, identity: &Arc<Identity>) -> bool {
+    pub(super) fn is_for(&self, identity: &Arc<ClusterIdentity>) -> bool {
         Arc::ptr_eq(&self.identity, identity)
     }
 }
@@ -79,7 +84,7 @@ impl Drop for HostCheck {
 }
 
 /// The result of one check of the URL's hosts.
-enum Finding {
+enum HostCheckResult {
     AllPass,
     /// This host belongs to another cluster, and the client stays with its own.
     ForeignHost(Address),
@@ -87,30 +92,30 @@ enum Finding {
     Unclear,
 }
 
-async fn check(hosts: Hosts) -> Finding {
+async fn check_hosts(hosts: Hosts) -> HostCheckResult {
     let found = timeout(HOST_TIMEOUT, ask_all(hosts.seeds())).await;
-    let finding = found.unwrap_or(Finding::Unclear);
-    if matches!(finding, Finding::ForeignHost(_)) {
+    let finding = found.unwrap_or(HostCheckResult::Unclear);
+    if matches!(finding, HostCheckResult::ForeignHost(_)) {
         let known = timeout(MOVE_TIMEOUT, find_known_server(&hosts)).await;
         if matches!(known, Ok(None)) {
-            return Finding::Unclear;
+            return HostCheckResult::Unclear;
         }
     }
     finding
 }
 
 /// Asks all `seeds` for their slots, until one turns out to belong to another cluster.
-async fn ask_all(seeds: &[Arc<Host>]) -> Finding {
-    let ask = |number: usize| async move { (number, seeds[number].slots().await) };
+async fn ask_all(seeds: &[Arc<Host>]) -> HostCheckResult {
+    let ask = |number: usize| async move { (number, seeds[number].fetch_slots().await) };
     let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
-    let mut finding = Finding::AllPass;
-    while let Some((number, answer)) = asking.next().await {
-        match answer {
+    let mut finding = HostCheckResult::AllPass;
+    while let Some((number, response)) = asking.next().await {
+        match response {
             Ok(_) => {}
             Err(error) if identity::is_foreign(&error) => {
-                return Finding::ForeignHost(seeds[number].address());
+                return HostCheckResult::ForeignHost(seeds[number].address());
             }
-            Err(_) => finding = Finding::Unclear,
+            Err(_) => finding = HostCheckResult::Unclear,
         }
     }
     finding

@@ -9,7 +9,7 @@ use redis::{ConnectionInfo, FromRedisValue as _, Value};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::board::{Board, Details, INTERVAL, Vote};
+use super::board::{Board, POLL_INTERVAL, PrimaryDetails, Vote};
 use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::Progress;
@@ -19,61 +19,62 @@ use crate::node::redis::session::RedisSession;
 
 /// The time limit for connecting, unless the node timeout is longer. It allows for a second look-up
 /// of the host name.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this time without a response, or the node timeout if that is longer, the connection is
 /// replaced.
-const SILENCE: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// After this time without a response, a spare connection may ask too.
-const LATE: Duration = Duration::from_millis(250);
+const SPARE_DELAY: Duration = Duration::from_millis(250);
 
-const LOGIN: &str = "put the Sentinels' login at the end of the URL: \
+const LOGIN_ADVICE: &str = "put the Sentinels' login at the end of the URL: \
     ?sentinel_username=…&sentinel_password=…";
-const NO_SENTINEL: &str = "the server is not a Sentinel; for a plain server write redis://";
+const NOT_A_SENTINEL_ADVICE: &str =
+    "the server is not a Sentinel; for a plain server write redis://";
 
 /// Keeps the report of Sentinel number `number` up to date.
-pub(super) async fn keep_asking(board: Arc<Board>, number: usize) {
+pub(super) async fn poll_forever(board: Arc<Board>, number: usize) {
     let mut details_wanted = board.details_wanted.subscribe();
     let mut connecting = board.connecting.subscribe();
-    let mut sentinel = Sentinel {
+    let mut sentinel = SentinelClient {
         board: &board,
         info: &board.url.sentinels[number],
         session: None,
         last: None,
         knew_the_service: false,
     };
-    let mut question = Question::Details;
+    let mut query = Query::Details;
     loop {
-        let next_at = Instant::now() + INTERVAL;
-        let mut spare = Sentinel {
+        let next_at = Instant::now() + POLL_INTERVAL;
+        let mut spare = SentinelClient {
             session: None,
             last: None,
             ..sentinel
         };
         let report = tokio::select! {
             biased;
-            report = sentinel.vote(question) => report,
-            report = spare.vote_as_spare(&mut connecting) => {
+            report = sentinel.fetch_vote(query) => report,
+            report = spare.fetch_vote_as_spare(&mut connecting) => {
                 sentinel = spare;
                 report
             }
         };
         let report = report.map_err(with_advice);
         board.reports.send_modify(|all| all[number] = Some(report));
-        question = match timeout_at(next_at, details_wanted.changed()).await {
-            Ok(_) => Question::Details,
-            Err(_) => Question::Address,
+        query = match timeout_at(next_at, details_wanted.changed()).await {
+            Ok(_) => Query::Details,
+            Err(_) => Query::Address,
         };
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Question {
+enum Query {
     Address,
     /// The address, and `SENTINEL MASTER`.
     Details,
 }
 
-struct Sentinel<'a> {
+struct SentinelClient<'a> {
     board: &'a Board,
     info: &'a ConnectionInfo,
     session: Option<RedisSession>,
@@ -82,19 +83,19 @@ struct Sentinel<'a> {
     knew_the_service: bool,
 }
 
-impl Sentinel<'_> {
+impl SentinelClient<'_> {
     /// Returns the present vote. If it names another server than the last one, its details are new
     /// too.
-    async fn vote(&mut self, question: Question) -> Result<Vote, NodeError> {
+    async fn fetch_vote(&mut self, query: Query) -> Result<Vote, NodeError> {
         let last = self.last.take();
-        let mut vote = self.ask_or_reconnect(question).await?;
-        if question == Question::Address {
+        let mut vote = self.query_or_reconnect(query).await?;
+        if query == Query::Address {
             vote = match last.filter(|last| last.address == vote.address) {
                 Some(last) => Vote {
                     asked_at: vote.asked_at,
                     ..last
                 },
-                None => self.ask_or_reconnect(Question::Details).await?,
+                None => self.query_or_reconnect(Query::Details).await?,
             };
         }
         self.knew_the_service = true;
@@ -108,12 +109,12 @@ impl Sentinel<'_> {
     /// That is worthwhile only while locks are stopped: the client connects to the primary, or
     /// finds it cut off. Each further attempt replaces the new connection, which may have begun
     /// during an outage that is over.
-    async fn vote_as_spare(
+    async fn fetch_vote_as_spare(
         &mut self,
         connecting: &mut watch::Receiver<()>,
     ) -> Result<Vote, NodeError> {
         let mut is_due = async || {
-            sleep(LATE).await;
+            sleep(SPARE_DELAY).await;
             // The board outlives this task, so there is no error.
             let _ = connecting.changed().await;
         };
@@ -121,62 +122,62 @@ impl Sentinel<'_> {
         loop {
             tokio::select! {
                 biased;
-                report = self.vote(Question::Details) => return report,
+                report = self.fetch_vote(Query::Details) => return report,
                 () = is_due() => {}
             }
         }
     }
 
     /// Asks over the open connection, or over a new one if that was closed.
-    async fn ask_or_reconnect(&mut self, question: Question) -> Result<Vote, NodeError> {
+    async fn query_or_reconnect(&mut self, query: Query) -> Result<Vote, NodeError> {
         if let Some(session) = self.session.take() {
-            match self.ask_in_time(session, question).await {
+            match self.query_with_timeout(session, query).await {
                 Err(error) if *error.cause() == Cause::Refused => {}
-                outcome => return outcome,
+                result => return result,
             }
         }
         let (dialer, progress) = (&self.board.dialer, Progress::new());
-        let limit = CONNECT.max(dialer.node_timeout());
+        let limit = CONNECT_TIMEOUT.max(dialer.node_timeout());
         let opening = timeout(limit, RedisSession::open(dialer, self.info, &progress));
-        let is_slow = |_| NodeError::new(Cause::Timeout, progress.slowest());
+        let is_slow = |_| NodeError::new(Cause::Timeout, progress.describe_slowest());
         let session = opening.await.map_err(is_slow)??;
-        self.ask_in_time(session, question).await
+        self.query_with_timeout(session, query).await
     }
 
     /// Keeps `session` for the next question, unless it is silent or closed.
-    async fn ask_in_time(
+    async fn query_with_timeout(
         &mut self,
         mut session: RedisSession,
-        question: Question,
+        query: Query,
     ) -> Result<Vote, NodeError> {
-        let limit = SILENCE.max(self.board.dialer.node_timeout());
+        let limit = RESPONSE_TIMEOUT.max(self.board.dialer.node_timeout());
         let is_silent = |_| NodeError::new(Cause::Timeout, "no response");
-        let asking = ask(
+        let asking = send_query(
             &mut session,
             &self.board.url.service,
-            question,
+            query,
             self.knew_the_service,
         );
-        let outcome = timeout(limit, asking).await.map_err(is_silent)?;
-        if !matches!(&outcome, Err(error) if *error.cause() == Cause::Refused) {
+        let result = timeout(limit, asking).await.map_err(is_silent)?;
+        if !matches!(&result, Err(error) if *error.cause() == Cause::Refused) {
             self.session = Some(session);
         }
-        outcome
+        result
     }
 }
 
-/// Sends the commands of `question` in one round trip.
-async fn ask(
+/// Sends the commands of `query` in one round trip.
+async fn send_query(
     session: &mut RedisSession,
     service: &str,
-    question: Question,
+    query: Query,
     knew_the_service: bool,
 ) -> Result<Vote, NodeError> {
     let command = |name| redis::cmd("SENTINEL").arg(name).arg(service).clone();
     let asked_at = Clock::System.now();
     // Ask for the details first. If the Sentinel switches between the two commands, the old address
     // must not get the new epoch.
-    let details = (question == Question::Details).then(|| session.query(command("MASTER")));
+    let details = (query == Query::Details).then(|| session.query(command("MASTER")));
     let address = session.query(command("GET-MASTER-ADDR-BY-NAME"));
     let (details, address) = join(OptionFuture::from(details), address).await;
     let address = Option::<(String, u16)>::from_redis_value(address?)
@@ -193,12 +194,12 @@ async fn ask(
         let asking = session.query(redis::cmd("INFO"));
         let known = asking.await.map(|info| introspect::services(&info));
         return Err(error
-            .with_advice(&other_services(&known.unwrap_or_default()))
+            .with_advice(&unknown_service_advice(&known.unwrap_or_default()))
             .into_lasting());
     };
     let address = Address { host, port };
     let details = match details {
-        Some(Ok(details)) => details_of(&address, details),
+        Some(Ok(details)) => parse_details(&address, details),
         Some(Err(error)) if error.kind() == FailureKind::UnknownService => return Err(error),
         Some(Err(_)) | None => None,
     };
@@ -211,7 +212,7 @@ async fn ask(
 }
 
 /// Reads the response to `SENTINEL MASTER`, of a Sentinel that names `address`.
-fn details_of(address: &Address, response: Value) -> Option<Details> {
+fn parse_details(address: &Address, response: Value) -> Option<PrimaryDetails> {
     let fields = HashMap::<String, String>::from_redis_value(response).ok()?;
     let number = |name: &str| fields.get(name)?.parse::<i64>().ok();
     // The time is negative if the Sentinel's clock was set back.
@@ -222,10 +223,10 @@ fn details_of(address: &Address, response: Value) -> Option<Details> {
         fields.get("ip") == Some(&address.host) && number("port") == Some(address.port.into());
     let count = |name| {
         number(name)
-            .and_then(|it| u32::try_from(it).ok())
+            .and_then(|number| u32::try_from(number).ok())
             .unwrap_or_default()
     };
-    Some(Details {
+    Some(PrimaryDetails {
         epoch: count("config-epoch").into(),
         age: Duration::from_millis(if is_about_address { age } else { 0 }),
         received_at: Clock::System.now(),
@@ -238,15 +239,15 @@ fn details_of(address: &Address, response: Value) -> Option<Details> {
 /// Adds to the error of a Sentinel which part of the URL to change.
 fn with_advice(error: NodeError) -> NodeError {
     match error.kind() {
-        FailureKind::UnknownCommand => error.with_advice(NO_SENTINEL),
+        FailureKind::UnknownCommand => error.with_advice(NOT_A_SENTINEL_ADVICE),
         FailureKind::ForbiddenCommand => error,
-        _ if *error.cause() == Cause::Auth => error.with_advice(LOGIN),
+        _ if *error.cause() == Cause::Auth => error.with_advice(LOGIN_ADVICE),
         _ => error,
     }
 }
 
 /// Returns the advice for an unknown service, at a Sentinel that has the `known` ones.
-fn other_services(known: &[String]) -> String {
+fn unknown_service_advice(known: &[String]) -> String {
     if known.is_empty() {
         "write the name from `sentinel monitor` after the hosts".to_owned()
     } else {
@@ -293,23 +294,23 @@ mod tests {
         let info = format!("redis://{}", port.addr())
             .into_connection_info()
             .unwrap();
-        let mut sentinel = Sentinel {
+        let mut sentinel = SentinelClient {
             board: &board,
             info: &info,
             session: None,
             last: None,
             knew_the_service: false,
         };
-        for (question, named, described, age) in [
-            (Question::Details, "a", "a", Some(9)),
-            (Question::Address, "a", "a", Some(9)),
-            (Question::Address, "b", "a", Some(0)),
-            (Question::Details, "b", "b", Some(9)),
-            (Question::Address, "", "", None),
-            (Question::Details, "b", "", None),
+        for (query, named, described, age) in [
+            (Query::Details, "a", "a", Some(9)),
+            (Query::Address, "a", "a", Some(9)),
+            (Query::Address, "b", "a", Some(0)),
+            (Query::Details, "b", "b", Some(9)),
+            (Query::Address, "", "", None),
+            (Query::Details, "b", "", None),
         ] {
             sentinel.session = Some(responding(named, described));
-            let vote = sentinel.vote(question).await;
+            let vote = sentinel.fetch_vote(query).await;
             assert!(!vote.as_ref().is_err_and(NodeError::is_lasting), "{vote:?}");
             let told = vote.ok().map(|it| it.details.unwrap().age.as_secs());
             assert_eq!(told, age, "{named}, {described}");

@@ -6,21 +6,21 @@ use std::time::Duration;
 use crate::clock::Moment;
 
 /// How often a client checks the time while it waits.
-pub(super) const TICK: Duration = Duration::from_millis(100);
+pub(super) const TICK_INTERVAL: Duration = Duration::from_millis(100);
 /// A longer time between two checks shows that the client was paused.
-pub(super) const LONGEST_GAP: Duration = Duration::from_millis(400);
+pub(super) const MAX_TICK_GAP: Duration = Duration::from_millis(400);
 /// How long a client waits.
-const LENGTH: Duration = Duration::from_secs(1);
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// The wait. It begins again after a pause of the client, because the servers have had no chance
 /// then.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Patience {
+pub(super) struct GracePeriod {
     since: Moment,
     checked_at: Moment,
 }
 
-impl Patience {
+impl GracePeriod {
     pub(super) fn new(now: Moment) -> Self {
         Self {
             since: now,
@@ -33,13 +33,13 @@ impl Patience {
         self.since = self.since.max(moment);
     }
 
-    /// Whether the wait is over. The caller must ask at least once in each [`TICK`].
+    /// Whether the wait is over. The caller must ask at least once in each [`TICK_INTERVAL`].
     pub(super) fn is_over(&mut self, now: Moment) -> bool {
-        if now.since(self.checked_at) > LONGEST_GAP {
+        if now.since(self.checked_at) > MAX_TICK_GAP {
             self.not_before(now);
         }
         self.checked_at = now;
-        now.since(self.since) >= LENGTH
+        now.since(self.since) >= GRACE_PERIOD
     }
 }
 
@@ -51,9 +51,9 @@ mod tests {
     #[test]
     fn the_wait_for_a_sentinel_majority_restarts_after_a_process_pause() {
         let start = Clock::System.now();
-        let mut patience = Patience::new(start);
+        let mut grace_period = GracePeriod::new(start);
         let mut first_over = |mut ticks: std::ops::Range<u32>| {
-            ticks.find(|tick| patience.is_over(start.after(*tick * TICK)))
+            ticks.find(|tick| grace_period.is_over(start.after(*tick * TICK_INTERVAL)))
         };
         assert_eq!(first_over(0..9), None);
         assert_eq!(first_over(50..99), Some(60), "paused before the end");
@@ -69,9 +69,9 @@ mod tests {
             ([501, 900, 1_100], false),
             ([500, 900, 1_099], false),
         ] {
-            let mut patience = Patience::new(at(100));
-            patience.not_before(at(0));
-            let outcomes = checks.map(|now| patience.is_over(at(now)));
+            let mut grace_period = GracePeriod::new(at(100));
+            grace_period.not_before(at(0));
+            let outcomes = checks.map(|now| grace_period.is_over(at(now)));
             assert_eq!(outcomes, [false, false, is_over], "{checks:?}");
         }
     }

@@ -138,11 +138,12 @@ pub struct NodeStatus {
     pub is_unverified: bool,
     /// The kind of failure that `ineligible` and `detail` describe.
     pub(crate) kind: FailureKind,
-    /// How long the latest response took. The default node timeout follows it.
+    /// How long the latest response took. The default node timeout adapts to this.
     pub(crate) response_time: Duration,
     /// Why the node keeps long counters, although the manager has no `remember_tokens`.
     pub(crate) long_counters: Option<LongCounters>,
-    /// The Sentinels' `down-after-milliseconds`, if it is too short for a machine that is cut off.
+    /// The Sentinels' `down-after-milliseconds`, if it is too short to keep locks exclusive while
+    /// a machine is cut off.
     pub(crate) short_down_after: Option<Duration>,
     /// What an operator should know about the node's URL, its Sentinels or its cluster.
     pub(crate) warnings: Option<Arc<[Warning]>>,
@@ -153,8 +154,9 @@ impl NodeStatus {
         self.warnings.as_deref().unwrap_or_default()
     }
 
-    /// Adds the warning that the node's URL leads to another cluster to `error`, if there is one.
-    /// A client fails in many ways while it stays with the remains of a replaced cluster.
+    /// Appends to `error` the warning that the node's URL leads to another cluster, if there is
+    /// such a warning. A client that stays with the remains of a replaced cluster fails in many
+    /// different ways.
     pub(crate) fn explain(&self, error: NodeError) -> NodeError {
         let mut warnings = self.warnings().iter();
         match warnings.find(|warning| warning.kind == WarningKind::ForeignHost) {
@@ -163,7 +165,8 @@ impl NodeStatus {
         }
     }
 
-    /// Returns the status of a node that rejects new locks with `rejection`, or votes.
+    /// Returns the status of a node that rejects new locks with `rejection`. `None` means that the
+    /// node votes.
     fn from_rejection(rejection: Option<&NodeError>) -> Self {
         Self {
             ineligible: rejection.map(|rejection| rejection.cause().clone()),

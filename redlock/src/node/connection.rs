@@ -4,16 +4,16 @@
 //! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the
 //! [`SharedState`].
 //!
-//! # The way of a request
+//! # The life of a request
 //!
 //! 1. [`Connection::send`] takes a slot in the [backlog], and puts the request into the channel as
 //!    a [`Pending`].
-//! 2. The [worker] connects, by [attempts] with a time limit. Requests wait in its [inbox], or fail
-//!    at once during an outage.
+//! 2. The [worker] connects, making [attempts] that each have a timeout. Requests wait in its
+//!    [inbox], or fail immediately during an outage.
 //! 3. The [exchange] of an open connection checks that the node may apply the request. It sends all
 //!    ready requests as one *call* over the [transport], without waiting for earlier [calls],
-//!    unless a single nearby server has enough to do already. On a cluster, the requests for one
-//!    hash tag wait in one of the [lanes], which has one open call at a time.
+//!    unless a single nearby server already has enough to do. On a cluster, the requests for one
+//!    hash tag wait in one of the [lanes], which has one call in flight at a time.
 //! 4. The exchange gives the response to the caller. Behind Sentinels, it first waits until they
 //!    confirm the server. If the server turns out to be cut off, grants and renewals fail.
 //!
@@ -24,8 +24,8 @@
 //! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired |
 //! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
 //!
-//! A request that is sent again may have run already. So an acquire is then preceded by its own
-//! release, the *undo*.
+//! A request that is sent again may already have run, so a retried acquire is preceded by its own
+//! release, called the *undo*.
 //!
 //! # Invariants
 //!
@@ -36,7 +36,7 @@
 //!   neither is the release with which a writer refreshes its mark.
 //! - An acquire does not find the key of an earlier release, unless that release has failed.
 //!
-//! A call that a cluster runs after the client has given up on it can leave a key until its ttl
+//! If a cluster runs a call after the client has given up on it, a key can remain until its ttl
 //! ends. `tests/seeded.rs` checks the invariants under random faults.
 
 mod attempts;
@@ -87,7 +87,7 @@ use crate::node::{ConnectionState, NodeInfo, NodeStatus, Peers, Request, Respond
 pub(crate) struct Connection<S> {
     transport: Arc<Transport<S>>,
     state: Arc<SharedState>,
-    /// The channel to the worker, once it was started.
+    /// The channel to the worker. `None` until the worker has been started.
     sender: Mutex<Option<UnboundedSender<Pending>>>,
 }
 
@@ -112,19 +112,19 @@ struct KnownStatus {
     response_time: Duration,
     /// Whether release notices worked on the last connection.
     publishes: bool,
-    /// Whether the server divides its keys into slots. It rejects a call with keys of several
-    /// slots.
+    /// Whether the server divides its keys into hash slots, and therefore rejects a call whose
+    /// keys are in several slots.
     has_slots: bool,
     /// Why there is no connection, if the last attempt failed.
     outage: Option<NodeError>,
     /// Whether the current outage was logged.
     has_warned: bool,
-    /// The problems of the server that were logged.
+    /// The server's problems that have already been logged.
     logged_problems: BTreeSet<String>,
 }
 
 impl<S: Session + 'static> Connection<S> {
-    /// Returns a connection to the node called `name`. It connects at its first use.
+    /// Creates a connection to the node called `name`. It connects on first use.
     pub(crate) fn new(name: Arc<str>, transport: Transport<S>) -> Self {
         let known = KnownStatus {
             eligibility: Eligibility::new(transport.clock),
@@ -162,7 +162,7 @@ impl<S: Session + 'static> Connection<S> {
         self.state.known.lock().eligibility.join(peers);
     }
 
-    /// Opens a further connection, which the worker does not use.
+    /// Opens an extra connection that the worker does not use.
     #[cfg(feature = "redis")]
     pub(crate) fn open_separate(
         &self,
@@ -171,7 +171,7 @@ impl<S: Session + 'static> Connection<S> {
         async move { (transport.connect)(Progress::new()).await }
     }
 
-    /// Queues `request`, or rejects it at once if too many wait.
+    /// Queues `request`, or rejects it immediately if the backlog is full.
     pub(crate) fn send(&self, request: Request, responder: Responder) {
         if let Request::Extend { ttl, .. } = request {
             self.state.stall.note_renewal(ttl);
@@ -227,8 +227,8 @@ impl<S: Session + 'static> Connection<S> {
         self.sender.lock().is_none() || is_free && self.status().connection == ConnectionState::Up
     }
 
-    /// Sends `pending` to the worker, and starts one if there is none: a worker ends with its
-    /// runtime.
+    /// Sends `pending` to the worker. Starts a new worker if there is none, which also happens when
+    /// the previous one has ended with its runtime.
     fn send_to_worker(&self, pending: Pending) {
         let mut sender = self.sender.lock();
         let pending = match &*sender {
@@ -265,7 +265,7 @@ impl SharedState {
         limit.max(self.known.lock().eligibility.node_timeout())
     }
 
-    /// Loads the script on a server, and notes its `INFO`.
+    /// Loads the script on the server, and records its `INFO`.
     async fn handshake(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let max_ttl = self.known.lock().eligibility.max_ttl();
         let info = session.handshake(max_ttl).await?;
@@ -273,7 +273,7 @@ impl SharedState {
         Ok(())
     }
 
-    /// Notes what the introduction of `session` has found.
+    /// Records what the handshake of `session` found out about the server.
     fn record_handshake(&self, session: &impl Session, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.handshake_at = Some(Instant::now());
@@ -284,8 +284,8 @@ impl SharedState {
         self.record_info(info);
     }
 
-    /// Notes the `INFO` of the connected server. Logs each of its problems once, and the end of an
-    /// outage once the node votes again.
+    /// Records the `INFO` of the connected server. Logs each of the server's problems once, and
+    /// logs the end of an outage once the node votes again.
     fn record_info(&self, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.eligibility.update(&self.name, info);
@@ -307,7 +307,7 @@ impl SharedState {
         }
     }
 
-    /// Notes a failed attempt to connect. The log gets one warning for each outage.
+    /// Records a failed attempt to connect, and logs one warning per outage.
     fn record_outage(&self, error: &NodeError) {
         let mut known = self.known.lock();
         known.connection = ConnectionState::Down;
@@ -320,7 +320,7 @@ impl SharedState {
         }
     }
 
-    /// Writes a log line about this node, where it may block.
+    /// Logs a line about this node in the background, because logging may block.
     fn log(&self, line: impl FnOnce(&str) + Send + 'static) {
         let name = Arc::clone(&self.name);
         background::log(move || line(&name));

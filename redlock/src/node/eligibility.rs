@@ -1,7 +1,8 @@
-//! Decides which requests a node may apply, and whether its counters may be short, by what its
-//! server reports.
+//! Uses what a node's server reports to decide which requests the node may apply, and whether its
+//! counters may be short.
 //!
-//! Real and simulated nodes share it, so a simulation runs the rules that real nodes keep.
+//! Real and simulated nodes share this code, so a simulation tests the same rules that real nodes
+//! follow.
 
 use std::time::Duration;
 
@@ -16,12 +17,12 @@ use crate::protocol::restart::Quarantine;
 
 const TOOK_OVER_MESSAGE: &str = "a replica took over recently";
 
-/// The right to vote of one node, as its handle knows it.
+/// What a node's handle knows about whether the node may vote.
 pub(crate) struct Eligibility {
     clock: Clock,
     peers: Option<Peers>,
     restart_guard: Quarantine,
-    /// The `max_ttl` of another client, if it has made the quarantine longer.
+    /// The `max_ttl` of another client, if it has extended the restart guard.
     prolonged_by: Option<Duration>,
     is_replica: bool,
     /// The error for new locks, if the user may not run a command that they need.
@@ -37,9 +38,10 @@ pub(crate) struct Eligibility {
 struct FollowedPrimary {
     primary: Primary,
     since: Moment,
-    /// Whether the connection before it led to another server.
+    /// Whether the previous connection led to a different server.
     has_moved: bool,
-    /// Whether the client has moved, or the server's promotion is younger than the restart guard.
+    /// Whether the client has moved to another server, or this server was promoted so recently
+    /// that the restart guard still applies.
     is_after_failover: bool,
 }
 
@@ -93,8 +95,8 @@ impl Eligibility {
         self.mark_or_long_counters()?.err()
     }
 
-    /// Returns the time for the high-water mark, or why there is none. `None` if no manager wants
-    /// short counters.
+    /// Returns the time to raise the high-water mark to, or the reason why the node must keep long
+    /// counters. Returns `None` if the node has no manager, or the manager sets `remember_tokens`.
     fn mark_or_long_counters(&self) -> Option<Result<u64, LongCounters>> {
         let peers = self.peers.as_ref()?;
         if peers.limits.remember.is_some() {
@@ -112,8 +114,8 @@ impl Eligibility {
         self.following.as_ref().map(|following| &following.primary)
     }
 
-    /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A
-    /// fresh promotion counts like a fresh start.
+    /// Records a new connection to a server that Sentinels have named, and that reports `info`. A
+    /// recent promotion is treated like a recent start.
     pub(crate) fn follow(&mut self, name: &str, primary: Primary, info: Option<&NodeInfo>) {
         let now = self.clock.now();
         let age = primary.age;
@@ -123,7 +125,8 @@ impl Eligibility {
             .as_ref()
             .is_some_and(|former| former.primary.addresses.iter().all(is_new));
         if has_moved && age.is_some() {
-            // The Sentinels tell when the server took over, so judge it as a new process would.
+            // The Sentinels report when the server took over, so forget the previous server and
+            // judge this one as a newly started client would.
             (self.restart_guard, self.is_replica) = (Quarantine::default(), false);
         } else if has_moved {
             self.note_demotion();
@@ -146,12 +149,13 @@ impl Eligibility {
         }
     }
 
-    /// Updates the state with the `INFO` of the node called `name`. Without one, restarts and
-    /// changes of role cannot be recognised, and the node votes.
+    /// Updates the state with the `INFO` of the node called `name`. Without `INFO`, restarts and
+    /// role changes cannot be detected, so the node votes.
     pub(crate) fn update(&mut self, name: &str, info: Option<&NodeInfo>) {
         let time = info.and_then(|info| info.unix_micros);
         self.time = time.map(|time| NodeTime::new(time, self.client_clock()));
-        // Sentinels show a promotion also to a user who may not run `INFO`.
+        // Sentinels reveal a promotion even if the user may not run `INFO`, so carry on with an
+        // empty `INFO` in that case.
         let silent = self.following.as_ref().map(|_| NodeInfo::default());
         let (Some(peers), Some(info)) = (&self.peers, info.or(silent.as_ref())) else {
             (self.restart_guard, self.is_replica) = (Quarantine::default(), false);
@@ -168,9 +172,10 @@ impl Eligibility {
             // Other clients could use the old primary until the majority agreed.
             self.restart_guard.promoted(now.since(agreed_at), now);
         }
-        // The quarantine is how long a restarted server may not vote, and it must cover the longest
-        // lease of any client. Read its length before `meet` replaces the server's last report,
-        // because a restarted server has forgotten the longer leases that it reported earlier.
+        // The restart guard is how long a restarted server may not vote, and it must cover the
+        // longest lease of any client. Read its length before `meet` replaces the server's last
+        // report, because a restarted server has forgotten the longer leases that it reported
+        // earlier.
         let before = peers.quarantine();
         let longer_before = peers.longer_max_ttl();
         peers.meet(name, info);
@@ -207,20 +212,20 @@ impl Eligibility {
         problems
     }
 
-    /// How long the node is still in quarantine. Zero if only the next `INFO` is missing; `None` if
-    /// it is not.
+    /// Returns how much of the restart guard is left, or `None` if the node is not under it. Zero
+    /// means that the node only needs one more `INFO` before it can vote.
     pub(crate) fn restart_guard_remaining(&self) -> Option<Duration> {
         let now = self.restart_guard.is_on().then(|| self.clock.now())?;
         self.restart_guard.remaining(now)
     }
 
-    /// Notes that the server rejected a write as a replica. It may be promoted before the next
-    /// `INFO`.
+    /// Marks the server as a replica, for example after it has rejected a write. If the next `INFO`
+    /// shows a primary, that then counts as a promotion.
     pub(crate) fn note_demotion(&mut self) {
         self.is_replica = true;
     }
 
-    /// Why the node called `name` does not vote on new locks, if it does not.
+    /// Returns why the node called `name` does not vote on new locks, or `None` if it votes.
     pub(crate) fn ineligibility(&self, name: &str) -> Option<NodeError> {
         let duplicate = self
             .peers
@@ -231,12 +236,12 @@ impl Eligibility {
             .or_else(|| self.restart_guard_error())
     }
 
-    /// Why the node called `name` may not apply `request`, if it may not.
+    /// Returns why the node called `name` may not apply `request`, or `None` if it may.
     ///
-    /// A node in quarantine may extend leases, and get back those that outlast its quarantine,
-    /// which the lease checks. It may not grant new ones. Of two names for one server, the first
-    /// one that reached it goes on extending leases: it may have granted them before the second one
-    /// was known.
+    /// During its restart guard, a node may not grant new leases. It may extend existing ones, and
+    /// be healed with leases that outlast the restart guard (the lease checks that). If two names
+    /// lead to one server, the name that reached it first keeps extending leases, because it may
+    /// have granted them before the duplicate was known.
     pub(crate) fn rejection(&self, name: &str, request: &Request) -> Option<NodeError> {
         match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
@@ -267,8 +272,8 @@ impl Eligibility {
         status.is_disputed || self.clock.now() < since.after(CONFIRMATION)
     }
 
-    /// Returns why the node is no independent master, if it is a replica, is cut off from its
-    /// Sentinels and replicas, or has a `duplicate`.
+    /// Returns an error if the node is not an independent primary: it is a replica, is cut off from
+    /// its Sentinels and replicas, or has a `duplicate`.
     fn unusable_error(&self, duplicate: Option<String>) -> Option<NodeError> {
         if self.is_replica {
             return Some(NodeError::unsent(Cause::Replica, ""));

@@ -1,5 +1,4 @@
-//! The client's part of a node's floor, the one number that stands in for all counters that have
-//! expired.
+//! The client's side of a node's floor, the single number that stands in for all expired counters.
 //!
 //! The node's part is in `lock.lua`. "Why a counter can expire" in [`crate::safety`] has the rules.
 
@@ -9,8 +8,8 @@ use std::time::Duration;
 use crate::clock::{Clock, Moment};
 use crate::failpoint::planted;
 
-/// How far a client's clock may be ahead of the node's, if the client is to raise the high-water
-/// mark.
+/// How far a client's clock may be ahead of the node's before the client stops raising the
+/// high-water mark.
 const MAX_CLOCK_LEAD: Duration = Duration::from_secs(5);
 
 /// The mark rises in steps of this many microseconds, so that most calls of a busy client need not
@@ -18,7 +17,7 @@ const MAX_CLOCK_LEAD: Duration = Duration::from_secs(5);
 /// proposals for up to one step.
 const MARK_STEP_MICROS: u64 = 5_000;
 
-/// Why a node keeps long counters for a client with default settings.
+/// Why a node keeps long counters even though the client uses the default settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LongCounters {
     /// The server rejects a call with the keys of the floor, because they are in two slots.
@@ -46,17 +45,17 @@ impl fmt::Display for LongCounters {
     }
 }
 
-/// The time of day of a node, as its `INFO` has told it.
+/// A node's time of day, as reported in its `INFO`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NodeTime {
     unix_micros: u64,
-    /// A moment after the response arrived, so the node's clock is never taken for later than it
-    /// is.
+    /// When the time was read. This is after the response arrived, so we never overestimate the
+    /// node's clock.
     read_at: Moment,
 }
 
 impl NodeTime {
-    /// Notes the time in a response that has arrived.
+    /// Records the node's time from a response that has already arrived.
     pub(crate) fn new(unix_micros: u64, clock: Clock) -> Self {
         Self {
             unix_micros,
@@ -64,11 +63,11 @@ impl NodeTime {
         }
     }
 
-    /// Returns the time of day by `clock` as a high-water mark, unless it is too far ahead of the
-    /// node's.
+    /// Returns the time of day on `clock`, rounded up for use as a high-water mark. Fails if that
+    /// time is too far ahead of the node's.
     ///
-    /// The node's time is carried forward on the clock of the leases. So a jump of the client's
-    /// wall clock shows at once.
+    /// The node's time is extrapolated with the clock that measures leases, so a jump in the
+    /// client's wall clock is noticed immediately.
     pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCounters> {
         let latest = Duration::from_micros(self.unix_micros)
             + clock.now().since(self.read_at)

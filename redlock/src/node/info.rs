@@ -2,18 +2,18 @@ use std::time::Duration;
 
 use crate::protocol::restart::Start;
 
-/// A larger clock difference is a problem. A restarted node stays in quarantine longer by twice the
-/// difference.
+/// The largest clock difference that is not reported as a problem. The restart guard is extended by
+/// twice the difference.
 const MAX_CLOCK_DIFFERENCE_MS: u64 = 1_000;
 
-/// From this share of `maxmemory` on, in percent, the memory of a server is a problem.
+/// The percentage of `maxmemory` at which a server's memory use is reported as a problem.
 const MEMORY_WARNING_PERCENT: u64 = 80;
 
-/// The problem of a node whose URL ends in `#insecure`.
+/// The warning for a node whose URL ends in `#insecure`.
 pub(crate) const UNVERIFIED: &str = "the node's certificate is not checked (#insecure), so any server on the network path can \
      impersonate the node";
 
-/// The problem of a node that is a whole cluster.
+/// The warning for a node that is a whole cluster.
 pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO, so \
     restarts cannot be detected; make sure that maxmemory-policy is noeviction on every shard";
 
@@ -64,7 +64,7 @@ pub enum Role {
 }
 
 impl NodeInfo {
-    /// Returns what the server tells about its start.
+    /// Returns what the server reports about when it started.
     pub(crate) fn start_report(&self) -> Start {
         let clock_difference =
             Duration::from_millis(self.clock_ahead_ms.unwrap_or_default().unsigned_abs());
@@ -125,7 +125,8 @@ impl NodeInfo {
             .then(|| format!("maxmemory-policy {policy} can drop locks; use noeviction"))
     }
 
-    /// The text changes only in steps of ten percent, because the log shows each text once.
+    /// Returns a warning if the server is nearly full. The percentage is rounded down to a multiple
+    /// of ten, because each distinct text is logged once.
     fn memory_problem(&self) -> Option<String> {
         let limit = self.max_memory?;
         let percent = self.used_memory?.saturating_mul(100).checked_div(limit)?;

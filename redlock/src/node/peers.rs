@@ -27,8 +27,8 @@ pub struct Peers {
     /// Whether the manager has only one node.
     pub(super) is_only_node: bool,
     servers: Arc<Mutex<BTreeMap<String, ServerReport>>>,
-    /// Whether two of `servers` have one run id. Each acquire asks, so the usual case needs no
-    /// lock.
+    /// Whether two of the `servers` have the same run id. Every acquire checks this, and the flag
+    /// saves it from locking the mutex in the usual case.
     has_duplicates: Arc<AtomicBool>,
     moves: Arc<Notify>,
 }
@@ -38,11 +38,11 @@ pub struct Peers {
 impl std::panic::UnwindSafe for Peers {}
 impl std::panic::RefUnwindSafe for Peers {}
 
-/// What a server has reported last.
+/// The latest report from a node's server.
 #[derive(Debug)]
 struct ServerReport {
     run_id: Option<String>,
-    /// The order in which the nodes have reached their present servers.
+    /// When the node reached its current server, relative to the other nodes. Lower is earlier.
     rank: u64,
     max_ttl: Duration,
 }
@@ -61,7 +61,7 @@ impl Peers {
         }
     }
 
-    /// Makes these the nodes of a manager that takes no locks, if `is_observer`.
+    /// Sets whether the manager is an observer, which takes no locks.
     pub(crate) fn observing(self, is_observer: bool) -> Self {
         Self {
             is_observer,
@@ -101,12 +101,12 @@ impl Peers {
         self.quarantine() < self.limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO)
     }
 
-    /// Returns the signal by which a node tells the leases that it has moved to another primary.
+    /// Returns the signal that tells the leases that a node has moved to another primary.
     pub(crate) fn moves(&self) -> Arc<Notify> {
         Arc::clone(&self.moves)
     }
 
-    /// The longest `max_ttl` of other clients, if it makes quarantines longer.
+    /// Returns the longest `max_ttl` of other clients, if it extends the restart guard.
     pub(super) fn longer_max_ttl(&self) -> Option<Duration> {
         let servers = self.servers.lock();
         let reported = servers.values().map(|server| server.max_ttl).max()?;
@@ -137,7 +137,8 @@ impl Peers {
         self.has_duplicates.store(!are_distinct, Ordering::Release);
     }
 
-    /// Returns a node that has reached the server of the one called `name` before it.
+    /// Returns another node that is the same server as the one called `name`, and reached that
+    /// server first.
     pub(super) fn earlier_duplicate_of(&self, name: &str) -> Option<String> {
         let servers = self.servers.lock();
         let own = servers.get(name).filter(|own| own.run_id.is_some())?;

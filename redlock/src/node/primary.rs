@@ -9,15 +9,16 @@ use tokio::sync::watch;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, FailureKind, NodeError};
 
-/// How long a confirmation lasts, counted from its question. The restart guard has this much time
-/// to spare.
+/// How long a confirmation is valid, counted from when its query was sent. The restart guard has
+/// this much time to spare.
 pub(crate) const CONFIRMATION: Duration = Duration::from_secs(1);
 
-/// The responses of a primary that is cut off stop counting within this time. The Sentinels must
-/// not replace it sooner.
+/// The lowest safe `down-after-milliseconds`. Once a primary is cut off, its responses stop
+/// counting within this time, so the Sentinels must not replace it any sooner.
 pub(crate) const LEAST_DOWN_AFTER: Duration = Duration::from_secs(4);
 
-/// Says why the primary at `address` grants and renews nothing.
+/// Returns the message that explains why the primary at `address` is not granting or renewing
+/// locks.
 pub(crate) fn cut_off_message(address: &impl fmt::Display) -> String {
     format!(
         "no majority of the Sentinels confirms the primary {address}, and no replica follows it, \
@@ -31,8 +32,8 @@ pub(crate) fn cut_off_message(address: &impl fmt::Display) -> String {
 pub(crate) struct Primary {
     /// The addresses by which the Sentinels name the server.
     pub(crate) addresses: Vec<String>,
-    /// For how long the Sentinels had named the server when the client connected. `None` if they
-    /// do not tell.
+    /// How long the Sentinels had been naming the server when the client connected. `None` if they
+    /// do not report that.
     pub(crate) age: Option<Duration>,
     /// The Sentinels' `down-after-milliseconds`, if it is less than [`LEAST_DOWN_AFTER`].
     pub(crate) short_down_after: Option<Duration>,
@@ -42,15 +43,18 @@ pub(crate) struct Primary {
 /// What the Sentinels have said since the client connected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PrimaryStatus {
-    /// Responses that arrive until this moment count.
+    /// A response counts if it arrives no later than this.
     pub(crate) confirmed_until: Option<Moment>,
-    /// When a majority first agreed on the server, if the client has connected without one.
+    /// When a majority first agreed on the server. This is only set if the client connected
+    /// without a majority.
     pub(crate) agreed_at: Option<Moment>,
     /// Whether the server has no majority, and a Sentinel names another one.
     pub(crate) is_disputed: bool,
-    /// Whether the server has neither a majority nor a replica. It grants and renews nothing then.
+    /// Whether the server has neither a majority nor a replica, in which case it may not grant or
+    /// renew locks.
     pub(crate) is_cut_off: bool,
-    /// The address of another server that a majority names. The connection must end then.
+    /// The address of a different server that a majority now names. Once this is set, the
+    /// connection must end.
     pub(crate) successor: Option<String>,
 }
 
@@ -67,7 +71,7 @@ impl PrimaryStatus {
 }
 
 impl Primary {
-    /// Whether a response counts that arrives now.
+    /// Whether a response that arrives now would count.
     pub(crate) fn is_confirmed(&self, clock: Clock) -> bool {
         self.status.borrow().confirms(clock.now())
     }
@@ -94,8 +98,8 @@ impl Primary {
         Ok(self.status.borrow().confirms(arrival))
     }
 
-    /// Waits until the Sentinels name another server, and returns the error of the connection.
-    /// Cancel-safe.
+    /// Waits until the Sentinels name another server, and returns the error that ends the
+    /// connection. Cancel-safe.
     pub(crate) async fn wait_until_replaced(&mut self) -> NodeError {
         loop {
             if let Err(error) = self.wait_for(|_| false).await {
@@ -119,7 +123,7 @@ impl Primary {
             }) => format!("the Sentinels now name {successor} as the primary"),
             Err(_) => "the client has stopped polling the Sentinels".to_owned(),
         };
-        // With this cause the worker sends the open requests again, over its next connection.
+        // `Cause::Refused` makes the worker resend the requests in flight over its next connection.
         Err(NodeError::new(Cause::Refused, detail))
     }
 }

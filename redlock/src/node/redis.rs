@@ -126,8 +126,8 @@ impl RedisNode {
         Self::open_with_tls_files(url, certificates, TlsFiles::default())
     }
 
-    /// Like [`open_with_tls`](Self::open_with_tls), and reads `certificates` from `files` again for
-    /// each connection. For the `redlock` command.
+    /// Like [`open_with_tls`](Self::open_with_tls), but reloads `certificates` from `files` for
+    /// each new connection. This is meant for the `redlock` command.
     #[cfg(feature = "tls-no-provider")]
     #[doc(hidden)]
     pub fn open_with_tls_files(
@@ -290,14 +290,15 @@ impl RedisNode {
         })
     }
 
-    /// Says which parameters of the node's URL are ignored. For the `redlock` command.
+    /// Returns a warning that lists the ignored parameters of the node's URL, if there are any.
+    /// This is meant for the `redlock` command.
     #[doc(hidden)]
     pub fn url_warning(&self) -> Option<&str> {
         Some(&self.url_warning.as_ref()?.first()?.text)
     }
 
-    /// Sends `command` over a connection of its own, without a time limit. For the `redlock`
-    /// command.
+    /// Sends `command` over a separate connection, without a timeout. This is meant for the
+    /// `redlock` command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
         let session = self.connection.open_separate().await?;
@@ -332,8 +333,8 @@ impl RedisNode {
 
 type ConnectFuture = BoxFuture<'static, Result<RedisSession, NodeError>>;
 
-/// Runs a function of the caller on one of `threads`, because it may block or wait for a lock of
-/// this crate.
+/// Runs the caller's factory `function` on one of `threads`, because it may block or wait for one
+/// of this crate's locks.
 fn run_factory<F, R, T>(
     function: &Arc<F>,
     threads: &BlockingThreads,

@@ -130,7 +130,7 @@ pub enum KeyState {
 
 impl Request {
     /// Returns the request that sets the keys of `claim` for `ttl` without making them a lease. It
-    /// touches no counter, and also reaches a node that does not vote yet. For the node it is a
+    /// touches no counter, and also reaches a node that does not vote yet. The node sees it as a
     /// heal with token zero.
     pub(crate) fn mark(claim: &Arc<Claim>, ttl: Duration) -> Self {
         Self::Heal {
@@ -157,8 +157,8 @@ impl Request {
         [release, Self::mark(claim, ttl)]
     }
 
-    /// Returns the request that asks whether the keys hold `claim`, without prolonging them. For
-    /// the node it is an extension by no time.
+    /// Returns the request that checks whether the keys still hold `claim`, without extending them.
+    /// The node sees it as an extension by zero.
     pub(crate) fn check(claim: &Arc<Claim>, token: FencingToken) -> Self {
         Self::Extend {
             claim: Arc::clone(claim),

@@ -13,7 +13,7 @@ pub(crate) type Response = Result<Reply, NodeError>;
 /// so that no round is left waiting for a lost request.
 pub struct Responder {
     recipient: Option<Arc<dyn Recipient>>,
-    /// The number by which the recipient knows the node.
+    /// The index that identifies the node to the recipient.
     node: usize,
 }
 
@@ -21,7 +21,8 @@ pub struct Responder {
 pub(crate) trait Recipient: Send + Sync {
     fn receive(&self, node: usize, response: Response);
 
-    /// Whether a request that still waits in this process must be sent to node number `node`.
+    /// Whether the request still needs to be sent to node number `node`, if it has not left this
+    /// process yet.
     fn needs(&self, _node: usize) -> bool {
         true
     }

@@ -1,7 +1,8 @@
-//! A lock node in this process: for simulation, and for demos with nothing installed.
+//! An in-process lock node, for simulations and for demos that need nothing installed.
 //!
-//! It follows the rules of the Lua scripts in tokio's time, so that paused tests decide when keys
-//! expire. The conformance suite checks this, also against a real server.
+//! The node follows the rules of `lock.lua` but runs on tokio's clock, so tests with a paused clock
+//! control when keys expire. The conformance suite checks these rules on both simulated and real
+//! servers.
 
 mod counters;
 mod network;
@@ -54,18 +55,18 @@ pub struct SimLink {
     route: Arc<Route>,
 }
 
-/// The way from one handle to its node.
+/// How one handle's requests reach its node.
 enum Route {
     /// The node responds to each request at once.
     Direct(Box<Mutex<DirectHandle>>),
-    /// Requests travel over a simulated network, by the worker that real connections have.
+    /// Requests travel over a simulated network, through the same worker that real connections use.
     Network(Connection<SimSession>, SimTransport),
 }
 
-/// What a direct handle knows of its node. The handle of another client has its own.
+/// What a direct handle knows about its node. Each client's handle has its own copy.
 struct DirectHandle {
     eligibility: Eligibility,
-    /// The last start of the node that this handle has seen.
+    /// The node's restart count when this handle last read its `INFO`.
     start: Option<u64>,
 }
 
@@ -134,7 +135,7 @@ impl SimNode {
         self.server.lock().ahead = seconds_ahead;
     }
 
-    /// Lets the clock by which keys end jump ahead.
+    /// Moves the clock that expires the node's keys forward.
     #[doc(hidden)]
     pub fn jump(&self, by: Duration) {
         self.server.lock().jump(by);
@@ -215,7 +216,7 @@ impl Route {
 }
 
 impl DirectHandle {
-    /// Notes what the node reports, if it was restarted or its quarantine is over.
+    /// Rereads the node's `INFO` if the node has restarted or its restart guard has run out.
     fn refresh(&mut self, name: &str, server: &mut Server) {
         let max_ttl = self.eligibility.max_ttl();
         if self.start != Some(server.starts)

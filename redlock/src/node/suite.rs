@@ -84,7 +84,7 @@ pub fn ask<N: Node + ?Sized>(
     }
 }
 
-/// The token that is larger by `by`.
+/// Returns `token` increased by `by`.
 fn token_above(token: FencingToken, by: u64) -> FencingToken {
     token.above(by).unwrap_or(token)
 }
@@ -656,7 +656,7 @@ impl Suite {
         }
     }
 
-    /// A dropped future takes back neither its request nor the release behind it.
+    /// Dropping a future cancels neither its request nor the release that follows it.
     async fn applies_abandoned_requests(&self) {
         let keys = fresh_keys(&["a"]);
         let kept = claim(&keys);

@@ -7,7 +7,7 @@ pub(crate) struct Warning {
     pub(crate) text: String,
 }
 
-/// What a warning means. Code decides by this, and never by the warning's text.
+/// What a warning is about. Code must branch on this, never on the warning's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(
     not(all(feature = "cluster", feature = "sentinel")),
@@ -32,7 +32,8 @@ impl Warning {
         Self { kind, text }
     }
 
-    /// Whether another client may get the same lock, so that its holder should see the warning.
+    /// Whether the warning means that another client may get the same lock, in which case the
+    /// lock's holder should see it.
     pub(crate) fn concerns_exclusion(&self) -> bool {
         self.kind != WarningKind::Advice
     }

@@ -1,7 +1,8 @@
-//! Attempts to connect, and their time limits.
+//! Connection attempts and their timeouts.
 //!
-//! A short limit finds a node soon after an outage, but a slow connection needs a long one. So one
-//! attempt that has exceeded the short limit continues beside the newer ones.
+//! A short timeout notices quickly when a node is back after an outage, but a slow connection needs
+//! a long one. So one attempt that has exceeded the short timeout keeps running alongside the newer
+//! ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +15,17 @@ use super::transport::ReadyConnection;
 use super::{Progress, Session, Transport};
 use crate::error::{Cause, NodeError};
 
-/// After this time, or the node timeout if that is longer, an attempt to connect counts as failed.
+/// How long an attempt to connect may take before it counts as failed, unless the node timeout is
+/// longer.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the attempt continues that has exceeded its limit.
+/// How long an attempt may keep running after it has timed out.
 const SLOW_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The attempts to connect to one node.
 pub(super) struct ConnectAttempts<S> {
     transport: Arc<Transport<S>>,
-    /// At most one attempt that has exceeded its limit. It yields nothing if it fails.
+    /// The attempt that has timed out but keeps running, if there is one. It yields `None` if it
+    /// fails.
     slow: JoinSet<Option<ReadyConnection<S>>>,
 }
 
@@ -34,9 +37,9 @@ impl<S: Session + 'static> ConnectAttempts<S> {
         }
     }
 
-    /// Makes one attempt, which tells the server `max_ttl`. Returns its connection, or that of the
-    /// slow attempt or of `spares` if that comes up first. After `limit`, the error names the
-    /// slowest step.
+    /// Makes one attempt to connect, and reports `max_ttl` to the server. Returns the first
+    /// connection that comes up, whether from this attempt, the slow attempt or `spares`. If none
+    /// is up after `limit`, the error names the slowest step.
     pub(super) async fn connect(
         &mut self,
         spares: &mut Spares<S>,

@@ -5,11 +5,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::node::Request;
 
-/// Most requests that wait for a response of one node. A hung node must not exhaust the memory.
+/// The maximum number of requests waiting for one node, so that a hung node cannot exhaust the
+/// client's memory.
 const MAX_REQUESTS: usize = 16 * 1024;
-/// Most renewals in addition. Leases must not be lost because many callers ask for new ones.
+/// The maximum number of waiting renewals. They are counted separately, so that a flood of new lock
+/// requests cannot cost existing leases.
 const MAX_RENEWALS: usize = 8 * 1024;
-/// Most rejected releases that are sent again. Beyond this limit, keys expire with their ttl.
+/// The maximum number of rejected releases kept for a retry. Any further keys are left to expire
+/// with their ttl.
 const MAX_POSTPONED_RELEASES: usize = 16 * 1024;
 
 /// The requests of one node that have no response yet.
@@ -67,7 +70,7 @@ impl Slots {
         Self { taken, capacity }
     }
 
-    /// Takes a slot. `None` if all are taken.
+    /// Takes a slot, or returns `None` if all are taken.
     pub(super) fn take(&self) -> Option<Slot> {
         let one_more = |taken| (taken < self.capacity).then(|| taken + 1);
         self.taken

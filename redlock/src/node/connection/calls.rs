@@ -1,4 +1,4 @@
-//! The calls of one connection that have no response yet.
+//! The calls that are in flight on one connection.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::lanes::Lane;
 use super::{Call, CallError, Pending};
 use crate::error::{Cause, NodeError};
 
-/// A call that was sent.
+/// A call that has been sent and is waiting for its response.
 pub(super) struct InFlightCall {
     pub(super) requests: Vec<Pending>,
     pub(super) sent_at: Instant,
@@ -24,9 +24,10 @@ pub(super) struct InFlightCall {
 /// The response to a call, with the number of the call.
 type NumberedResponse<A> = (u64, Result<A, CallError>);
 
-/// The open calls. A server responds in the order of the calls, and a cluster in any order.
+/// The calls in flight. A single server responds in the order of the calls, while a cluster
+/// responds in any order.
 pub(super) struct InFlightCalls<A> {
-    /// By number, so the oldest call is first.
+    /// The calls by their sequence number, so that the oldest comes first.
     open: BTreeMap<u64, InFlightCall>,
     last_number: u64,
     responses: ResponseQueue<A>,
@@ -45,7 +46,8 @@ impl<A: Send + 'static> InFlightCalls<A> {
         Self::new(ResponseQueue::InOrder(FuturesOrdered::new()))
     }
 
-    /// Returns calls that do not wait for each other. Each one fails by itself after `limit`.
+    /// Creates an empty set whose calls do not wait for each other. Each call times out separately
+    /// after `limit`.
     pub(super) fn in_any_order(limit: Duration) -> Self {
         let responses = FuturesUnordered::new();
         Self::new(ResponseQueue::AnyOrder { responses, limit })
@@ -90,8 +92,8 @@ impl<A: Send + 'static> InFlightCalls<A> {
         }
     }
 
-    /// Waits for the next response, and returns it with its call. `None` if no call is open.
-    /// Cancel-safe.
+    /// Waits for the next response, and returns it with its call. Returns `None` if no call is in
+    /// flight. Cancel-safe.
     pub(super) async fn next(&mut self) -> Option<(InFlightCall, Result<A, CallError>)> {
         match &mut self.responses {
             ResponseQueue::InOrder(responses) => {
@@ -105,12 +107,14 @@ impl<A: Send + 'static> InFlightCalls<A> {
         }
     }
 
-    /// Keeps a call whose response is not handled, for [`into_requests`](Self::into_requests).
+    /// Puts back a call whose response has not been handled, so that
+    /// [`into_requests`](Self::into_requests) includes its requests.
     pub(super) fn put_back(&mut self, call: InFlightCall) {
         self.open.insert(call.number, call);
     }
 
-    /// Takes the call that was [put back](Self::put_back), on a server that responds in order.
+    /// Takes the call that was [put back](Self::put_back). This only works if the server responds
+    /// in order.
     pub(super) fn take_back(&mut self) -> Result<InFlightCall, NodeError> {
         let lost = || NodeError::new(Cause::Protocol, "the client lost track of a call in flight");
         self.take_oldest().ok_or_else(lost)
@@ -120,13 +124,13 @@ impl<A: Send + 'static> InFlightCalls<A> {
         Some(self.open.first_entry()?.remove())
     }
 
-    /// Returns the requests of all open calls, oldest first.
+    /// Returns the requests of all calls in flight, oldest first.
     pub(super) fn into_requests(self) -> impl Iterator<Item = Pending> {
         self.open.into_values().flat_map(|call| call.requests)
     }
 }
 
-/// Polls `call` once, which sends it without waiting for the next poll of all open calls.
+/// Polls `call` once, so that it is sent now and not only when the calls in flight are next polled.
 fn poll_once<A: Send + 'static>(mut call: Call<A>) -> Call<A> {
     match (&mut call).now_or_never() {
         Some(response) => Box::pin(std::future::ready(response)),

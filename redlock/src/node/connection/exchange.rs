@@ -1,4 +1,4 @@
-//! One open connection: sends requests at once, and handles responses as they arrive.
+//! Drives one open connection: sends requests immediately, and handles responses as they arrive.
 
 mod cluster;
 mod overlap;
@@ -31,28 +31,31 @@ const INFO_INTERVAL: Duration = Duration::from_secs(5);
 /// guard, because the node needs one more `INFO` before it can vote.
 const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
 
-/// One open connection.
+/// The state of one open connection.
 pub(super) struct Exchange<'a, S: Session> {
     session: S,
     state: &'a SharedState,
     inbox: &'a mut Inbox,
     in_flight: InFlightCalls<S::RawResponse>,
-    /// On a cluster: the requests that wait for an open call with the same key.
+    /// On a cluster, the requests that are waiting behind a call in flight with the same hash tag.
     lanes: Lanes,
     /// On a cluster: the lane whose next response ends the stall.
     watched_lane: Option<Lane>,
-    /// When the last response came, or the first call after a silence was sent.
+    /// When the last response arrived, or when a call was sent on an idle connection, whichever is
+    /// later.
     last_response: Instant,
-    /// The shortest time that the node has needed for a response. It is not late before that.
+    /// The node's fastest response time so far. A response does not count as late until this much
+    /// time has passed.
     round_trip: Option<Duration>,
-    /// When to ask for `INFO`. It tells whether the server was restarted or changed its role.
+    /// When the next `INFO` is due. `INFO` shows whether the server has restarted or changed its
+    /// role.
     next_info: Instant,
     replay: Replay,
     postponed: Postponed,
     /// When a rejected call last made this connection check the floor's keys again. `None` if it
     /// has never used them, or no call was rejected.
     floor_rechecked_at: Option<Instant>,
-    /// What the Sentinels say of the server, if they have named it.
+    /// The Sentinels' view of the server. `None` unless the node is behind Sentinels.
     primary: Option<Primary>,
     /// How many calls were sent ahead of a response since the loop last waited for a request.
     early_calls: usize,
@@ -84,8 +87,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         }
     }
 
-    /// Runs until the connection breaks. `Ok` when every handle is dropped and nothing is left to
-    /// do.
+    /// Runs until the connection breaks. Returns `Ok` once every handle is dropped and nothing is
+    /// left to do.
     ///
     /// If the future is dropped, [`into_requests`](Self::into_requests) still returns every
     /// request.
@@ -134,8 +137,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             && !self.server_has_enough_work()
     }
 
-    /// Gives up a connection that is silent although the node responds on another one. Returns the
-    /// error of a connection that was closed, so that open requests are sent again.
+    /// Abandons this connection because it is silent while the node responds on another one.
+    /// Returns the same kind of error as a closed connection, so that the requests in flight are
+    /// sent again.
     pub(super) fn abandon(&mut self) -> NodeError {
         self.session.discard_undelivered();
         NodeError::new(Cause::Refused, "the connection has stopped responding")
@@ -150,7 +154,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         requests
     }
 
-    /// Gives up a silent connection, and sends `INFO` when it is due. Returns when to check again.
+    /// Fails if the connection has been silent for too long, and sends `INFO` if it is due. Returns
+    /// when to check again.
     fn run_periodic_checks(&mut self) -> Result<Instant, NodeError> {
         let now = Instant::now();
         let silence = self.state.at_least_node_timeout(SILENCE_TIMEOUT);
@@ -185,7 +190,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             .min(self.silent_since().unwrap_or(now) + silence))
     }
 
-    /// Returns since when a server owes a response. Calls to a cluster have their own time limits.
+    /// Returns when the server's current silence started, if it owes a response. This is always
+    /// `None` on a cluster, where each call has its own timeout.
     fn silent_since(&self) -> Option<Instant> {
         (!self.in_flight.is_empty() && !self.state.is_cluster).then_some(self.last_response)
     }
@@ -193,8 +199,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Gives other requests a moment to arrive, so that they share the call of `first`. Returns
     /// `first` again.
     ///
-    /// The moment is one turn of the runtime, never a wait for a response. An idle connection sends
-    /// at once.
+    /// This only yields to the runtime once, and never waits for a response. An idle connection
+    /// does not yield at all.
     async fn yield_for_batch(&mut self, first: Option<Pending>) -> Option<Pending> {
         if self.in_flight.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
             return first;
@@ -206,7 +212,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         self.inbox.try_next()
     }
 
-    /// Sends `next` and all other ready requests as one call, up to the limit on its lock keys.
+    /// Sends `next` and all other ready requests as one call, up to the maximum number of lock keys
+    /// per call.
     fn send_batch(&mut self, mut next: Option<Pending>) {
         let max_keys = self.session.limits().keys;
         if self.state.is_cluster {
@@ -247,8 +254,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         }
     }
 
-    /// Returns `pending` if it may be sent. Rejects it if the node is not eligible. Drops an
-    /// expired release, and a request that its caller has withdrawn.
+    /// Returns `pending` if it may be sent. Otherwise the request is rejected because the node is
+    /// not eligible, or dropped because it is an expired release or its caller has withdrawn it.
     fn admit(&mut self, pending: Pending) -> Option<Pending> {
         let mut pending = pending
             .unless_withdrawn()
@@ -285,8 +292,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         self.state.stall.start(now + self.usual_round_trip());
     }
 
-    /// Returns the shortest response time. Before the first response, it is the time of the
-    /// introduction.
+    /// Returns the fastest response time so far. Until the first response arrives, this is the
+    /// duration of the handshake.
     fn usual_round_trip(&self) -> Duration {
         self.round_trip
             .unwrap_or_else(|| self.state.response_time())
@@ -322,7 +329,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         }
     }
 
-    /// Loads the script again, and updates the `INFO`: a restart always loses the scripts.
+    /// Reloads the script. This also refreshes the `INFO`, because a missing script may mean that
+    /// the server has restarted.
     async fn reload_script(&mut self) -> Result<(), NodeError> {
         self.replay.count_reload()?;
         self.handshake().await?;
@@ -330,7 +338,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         Ok(())
     }
 
-    /// Repeats the first commands of a connection. No other request is sent meanwhile.
+    /// Repeats the connection's handshake. No other request is sent in the meantime.
     async fn handshake(&mut self) -> Result<(), NodeError> {
         let silent = |_| NodeError::new(Cause::Timeout, "timed out while loading the lock script");
         let limit = self.state.at_least_node_timeout(CONNECT_TIMEOUT);
@@ -352,7 +360,6 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     }
 }
 
-/// How long to wait for the next `INFO`.
 fn time_until_info(state: &SharedState) -> Duration {
     let remaining = state.known.lock().eligibility.restart_guard_remaining();
     remaining.map_or(INFO_INTERVAL, |left| {

@@ -8,15 +8,15 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use super::Pending;
 use crate::error::NodeError;
 
-/// Most releases that are kept for an unreachable node. Beyond this limit, keys expire with their
-/// ttl.
+/// The maximum number of releases kept for an unreachable node. Any further keys are left to expire
+/// with their ttl.
 const MAX_UNDELIVERED_RELEASES: usize = 16 * 1024;
 
 /// The requests to one node, in order.
 pub(super) struct Inbox {
     requests: UnboundedReceiver<Pending>,
-    /// Requests that were taken from the channel, and must be sent or sent again. They go before
-    /// the others.
+    /// Requests that have left the channel but still need to be sent or resent. They go ahead of
+    /// those in the channel.
     first: VecDeque<Pending>,
 }
 
@@ -26,7 +26,7 @@ impl Inbox {
         Self { requests, first }
     }
 
-    /// Whether no request is left, and none can come, because every handle is dropped.
+    /// Whether the inbox is empty and will stay empty, because every handle has been dropped.
     pub(super) fn is_done(&self) -> bool {
         self.first.is_empty() && self.requests.is_closed() && self.requests.is_empty()
     }
@@ -83,7 +83,8 @@ impl Inbox {
         }
     }
 
-    /// Rejects requests with `outage` until `until` is over. Keeps releases.
+    /// Rejects incoming requests with `outage` until the future `until` completes. Releases are
+    /// also kept for the next connection.
     pub(super) async fn reject_during<O>(
         &mut self,
         outage: &NodeError,

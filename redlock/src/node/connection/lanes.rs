@@ -1,8 +1,8 @@
-//! Keeps the requests for one key in order on a cluster, whose client may reorder open calls.
+//! Keeps the requests for one key in order on a cluster, whose client may reorder calls in flight.
 //!
-//! A lane holds the requests whose keys have the same hash tag, and has one open call at most. So a
-//! release is sent after the response to its acquire, while other names do not wait for either. All
-//! keys of a lane are in one slot, so the requests that have waited can share the next call.
+//! A lane holds the requests whose keys have the same hash tag, and has at most one call in flight.
+//! So a release is only sent after the response to its acquire, while other names wait for neither.
+//! All keys of a lane are in one slot, so the waiting requests can share the next call.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use crate::protocol::fencing::hash_tag;
 /// The hash tag of a key, or the whole key if it has no tag.
 pub(super) type Lane = Arc<str>;
 
-/// The lanes that have an open call, each with the requests that wait behind that call.
+/// The lanes that have a call in flight, each with the requests that wait behind that call.
 #[derive(Default)]
 pub(super) struct Lanes {
     busy: HashMap<Lane, VecDeque<Pending>>,
 }
 
 impl Lanes {
-    /// Adds `pending` to the end of its lane. Returns the lane if it has no open call.
+    /// Adds `pending` to the end of its lane. Returns the lane if it has no call in flight.
     pub(super) fn enqueue(&mut self, pending: Pending) -> Option<Lane> {
         let key = pending.request.lock_keys().first();
         let tag = key.map_or("", |key| hash_tag(key).unwrap_or(key));
@@ -34,7 +34,7 @@ impl Lanes {
     }
 
     /// Takes the requests for the next call of `lane`, with about `max_keys` lock keys. If no
-    /// request waits, the lane is forgotten.
+    /// request is waiting, removes the lane and returns `None`.
     pub(super) fn next_call(&mut self, lane: &Lane, max_keys: usize) -> Option<Vec<Pending>> {
         let waiting = self.busy.get_mut(lane)?;
         if waiting.is_empty() {

@@ -11,18 +11,19 @@ use crate::failpoint::planted;
 use crate::node::{Request, Responder, Response};
 use crate::protocol::resource::shorten;
 
-/// A request to a node, without a response yet.
+/// A request that is still waiting for its response.
 pub(crate) struct Pending {
     pub(crate) request: Request,
-    /// `None` if no caller waits: for requests of the worker, and for releases that are sent again
-    /// after an error.
+    /// `None` if no caller is waiting. That is the case for the worker's own requests, and for
+    /// releases that are retried after an error.
     responder: Option<Responder>,
-    /// For a release that has failed: when its keys have expired at the latest.
+    /// For a failed release, the time by which its keys will have expired.
     expires: Option<Instant>,
     purpose: Purpose,
     /// Whether the request needs a call of its own, because a call that it shared was rejected.
     pub(super) needs_own_call: bool,
-    /// Counts the request in the backlog. The worker sends its own requests also without a slot.
+    /// Counts the request in the backlog. The worker's own requests are sent even if no slot is
+    /// free.
     _slot: Option<Slot>,
     /// Counts a release that the node has rejected.
     postponed: Option<Slot>,
@@ -39,12 +40,12 @@ enum Purpose {
 }
 
 impl Pending {
-    /// Returns the request of a caller.
+    /// Creates a request whose caller is waiting for the response.
     pub(super) fn new(request: Request, responder: Responder, slot: Slot) -> Self {
         Self::from_parts(request, Some(responder), Some(slot))
     }
 
-    /// Returns a request of the worker itself.
+    /// Creates a request that the worker itself makes, so no caller is waiting for it.
     pub(super) fn internal(request: Request, backlog: &Backlog) -> Self {
         let slot = backlog.slots(&request).take();
         Self::from_parts(request, None, slot)
@@ -89,8 +90,8 @@ impl Pending {
         None
     }
 
-    /// Responds to the caller with `error`. Returns a release, which is to be sent again until its
-    /// keys have expired.
+    /// Responds to the caller with `error`. Returns the request if it is a release whose keys have
+    /// not expired yet, because that must be sent again.
     pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
         self.respond(Err(self.with_key_advice(error)));
         self.mark_as_retry();
@@ -118,8 +119,8 @@ impl Pending {
         Some(self)
     }
 
-    /// Adds the keys of the request to `error`, if the user may not use one of them. Most servers
-    /// do not name it.
+    /// Adds the request's keys to `error` if the user may not access one of them, because most
+    /// servers do not say which key is forbidden.
     fn with_key_advice(&self, error: &NodeError) -> NodeError {
         let key = self.request.lock_keys().first();
         let Some(key) = key.filter(|_| error.kind() == FailureKind::ForbiddenKey) else {
@@ -145,14 +146,14 @@ impl Pending {
         self.responder.is_some()
     }
 
-    /// Whether the request may be sent again, because its connection was closed. Only once: it may
-    /// be the cause.
+    /// Whether the request may be retried after its connection was closed. It gets only one retry,
+    /// because the request itself may be what closed the connection.
     pub(super) fn can_retry(&self) -> bool {
         self.has_caller() && !self.is_retry()
     }
 
-    /// Returns what to send if the request may have run, but has no response that counts. An
-    /// acquire may have been applied already, so its release goes before it.
+    /// Returns the requests that retry this one, which may have run but has no usable response. An
+    /// acquire is preceded by its release, because it may already have been applied.
     pub(super) fn into_retry(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
         self.mark_as_retry();
         let release = match &self.request {

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 pub(crate) enum Step {
     /// The caller's function finds the server.
     Factory,
-    /// The hosts of a URL name the shards or the primary, and the node connects to these.
+    /// The node asks the URL's hosts for the shards or the primary, and connects to those.
     #[cfg(any(feature = "cluster", feature = "sentinel"))]
     Discovery,
     Lookup,
@@ -34,10 +34,10 @@ pub(crate) struct Progress(Arc<Mutex<StepTimes>>);
 struct StepTimes {
     current: Step,
     since: Instant,
-    /// The slowest finished step, and its time.
+    /// The slowest step that has finished. It took `longest`.
     slowest: Step,
     longest: Duration,
-    /// What the current step waits for, if it has said so.
+    /// What the current step is waiting for, if known.
     explanation: Option<String>,
 }
 
@@ -52,7 +52,7 @@ impl Progress {
         })))
     }
 
-    /// Ends the current step, and begins `step`.
+    /// Ends the current step, and starts `step`.
     pub(crate) fn start_step(&self, step: Step) {
         let mut record = self.0.lock();
         let took = record.since.elapsed();
@@ -65,7 +65,7 @@ impl Progress {
         record.explanation = None;
     }
 
-    /// Gives the text for a timeout during the rest of the current step.
+    /// Sets the message to report if the attempt times out during the current step.
     #[cfg(any(feature = "cluster", feature = "sentinel"))]
     pub(crate) fn set_explanation(&self, explanation: String) {
         self.0.lock().explanation = Some(explanation);
@@ -87,7 +87,7 @@ impl Progress {
 }
 
 impl fmt::Display for Step {
-    /// Says that the step is slow.
+    /// Describes the step as the cause of a timeout.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Factory => "the function that finds the server is slow",

@@ -1,11 +1,12 @@
-//! Requests that found no script on the server, or whose shared call was rejected for one of its
-//! keys, and the requests of all later calls. They are sent again once the open calls have their
-//! responses and the script is loaded.
+//! Requests that must be sent again in their original order. A replay starts when a call finds no
+//! script on the server, or a shared call is rejected because of one of its keys. It includes the
+//! requests of all later calls, and is sent once no call is in flight and the script has been
+//! loaded.
 
 use super::Pending;
 use crate::error::{Cause, NodeError};
 
-/// How often in a row a server may forget the script before its connection is given up.
+/// How many times in a row a server may lose the script before its connection is closed.
 const MAX_CONSECUTIVE_RELOADS: u32 = 20;
 
 /// Whether the script must be loaded, and what to send then.
@@ -20,7 +21,8 @@ pub(super) struct Replay {
 enum ScriptState {
     #[default]
     Loaded,
-    /// The requests to send again, oldest first. They are older than open and unsent ones.
+    /// The requests to send again, oldest first. They are older than any request that is in flight
+    /// or unsent.
     Missing(Vec<Pending>),
 }
 

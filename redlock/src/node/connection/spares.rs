@@ -3,9 +3,9 @@
 //! A spare connection replaces a silent one only if it comes up while the silence lasts. A node
 //! that is slow or hung responds on the old connection first, and so keeps it.
 //!
-//! At most two attempts run at a time, because each takes one of the server's `maxclients`. The
-//! older attempt continues, in case connecting is slow. The newer one is replaced, in case it began
-//! during an outage that is over.
+//! At most two attempts run at a time, because each counts towards the server's `maxclients`. The
+//! older attempt keeps running, in case connecting is slow. The newer one gets replaced, in case it
+//! started during an outage that has since ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use super::{Pending, Progress, Session, SharedState, Transport};
 use crate::node::Request;
 
 const MAX_CONCURRENT_ATTEMPTS: usize = 2;
-/// The time limit of an attempt, unless the node timeout is longer.
-/// The redis crate's client for a cluster needs two seconds to give up a hung shard.
+/// How long an attempt may take, unless the node timeout is longer. The redis crate's cluster
+/// client needs two seconds to give up on a hung shard.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The attempts to open a spare connection to one node.
@@ -59,7 +59,8 @@ impl<S: Session + 'static> Spares<S> {
         }
     }
 
-    /// Makes the attempts that the stall asks for, until a connection is ready. Cancel-safe.
+    /// Waits until a spare connection is ready, starting an attempt whenever the stall requests
+    /// one. Cancel-safe.
     pub(super) async fn wait_until_ready(&mut self) {
         while self.ready.is_none() {
             tokio::select! {
@@ -80,7 +81,7 @@ impl<S: Session + 'static> Spares<S> {
         }
     }
 
-    /// Starts an attempt, unless it is too early for a further one.
+    /// Starts an attempt, unless it is too soon after the previous one.
     fn start_if_due(&mut self, request: SpareRequest) {
         self.running.retain(|attempt| !attempt.task.is_finished());
         let last = self.started_at.filter(|at| *at > request.since);
@@ -89,7 +90,7 @@ impl<S: Session + 'static> Spares<S> {
             return;
         }
         // Limit the concurrent attempts to connect, because each takes a client slot on the server.
-        // Keep only the oldest attempt of the node's present stall, in case connecting is slow.
+        // Keep only the oldest attempt of the node's current stall, in case connecting is slow.
         // Abort all attempts of an earlier stall, because their connections would not be used.
         let kept = if last.is_some() {
             MAX_CONCURRENT_ATTEMPTS - 1
@@ -103,9 +104,10 @@ impl<S: Session + 'static> Spares<S> {
         self.start_attempt(request.key);
     }
 
-    /// Whether a renewal may have a spare before the pause is over. That finds the end of a network
-    /// outage sooner. But if an attempt has logged in, the network works and the server is busy.
-    /// And an attempt on a cluster connects to every shard.
+    /// Whether a renewal may start an attempt before the usual delay has passed, which notices the
+    /// end of a network outage sooner. That is pointless once an attempt has logged in, because
+    /// then the network works and the server is just busy. It is also too costly on a cluster,
+    /// where each attempt connects to every shard.
     fn may_start_early(&self) -> bool {
         let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstResponse;
         !self.state.is_cluster && !self.running.iter().any(has_logged_in)

@@ -1,8 +1,9 @@
-//! Since when a node has kept its requests waiting, and when to ask for a spare connection.
+//! Tracks how long a node has kept its requests waiting, and decides when to request a spare
+//! connection.
 //!
-//! A firewall can drop a connection without a word, and only a new connection shows that the node
-//! is alive. So a silent connection asks for spares, with growing pauses. Each retry of a renewal
-//! asks too, because those pauses may outlast its lease.
+//! A firewall can drop a connection silently, and then only a new connection shows that the node is
+//! alive. So a silent connection requests spares at growing intervals. Each retry of a renewal
+//! requests one too, because its lease may expire before the next interval is over.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use crate::protocol::renewal::retry_pause;
 const MIN_SPARE_DELAY: Duration = Duration::from_millis(250);
 const MAX_SPARE_DELAY: Duration = Duration::from_secs(2);
 
-/// Whether a node is without a connection, or owes a response.
+/// Tracks whether a node has stalled, which means that it has no connection or owes a response.
 #[derive(Default)]
 pub(super) struct Stall {
     state: Mutex<Option<ActiveStall>>,
@@ -27,7 +28,7 @@ pub(super) struct Stall {
 
 struct ActiveStall {
     since: Instant,
-    /// When a spare connection was last asked for, or else `since`.
+    /// When a spare connection was last requested. This equals `since` until the first request.
     asked_at: Instant,
     /// On a cluster: a key of the silent shard.
     key: Option<String>,
@@ -36,13 +37,13 @@ struct ActiveStall {
 /// The request for a spare connection.
 pub(super) struct SpareRequest {
     pub(super) at: Instant,
-    /// When the stall began.
+    /// When the stall started.
     pub(super) since: Instant,
     /// On a cluster: a key that the spare connection must be able to read.
     pub(super) key: Option<String>,
 }
 
-/// Returns when the next spare is due, in a stall that began at `since` and had its last spare at
+/// Returns when the next spare is due, in a stall that started at `since` and had its last spare at
 /// `last`. The pauses double: spares are due after 0.25, 0.5, 1, 2, 4 and 6 seconds.
 pub(super) fn next_spare_at(since: Instant, last: Instant) -> Instant {
     last + (last - since).clamp(MIN_SPARE_DELAY, MAX_SPARE_DELAY)
@@ -59,7 +60,7 @@ impl Stall {
         self.started.notify_one();
     }
 
-    /// Notes which key a cluster has not responded for.
+    /// Records a key whose shard is not responding.
     pub(super) fn set_silent_key(&self, key: Option<String>) {
         if let Some(state) = self.state.lock().as_mut() {
             state.key = key;
@@ -70,7 +71,7 @@ impl Stall {
         *self.state.lock() = None;
     }
 
-    /// Whether the node has been late without a break since before `moment`.
+    /// Whether the node has been stalled continuously since before `moment`.
     pub(super) fn started_before(&self, moment: Instant) -> bool {
         let state = self.state.lock();
         state.as_ref().is_some_and(|state| state.since < moment)
@@ -84,13 +85,14 @@ impl Stall {
         self.request_spare_if_due(|state| state.asked_at + retry_pause(ttl) / 2);
     }
 
-    /// Asks for spare connections whenever a stall lasts. Runs beside an open connection.
+    /// Requests spare connections for as long as a stall lasts. This runs alongside an open
+    /// connection.
     pub(super) async fn request_spares(&self) -> Infallible {
         let due = |state: &ActiveStall| next_spare_at(state.since, state.asked_at);
         loop {
             let due_at = self.state.lock().as_ref().map(due);
             match due_at {
-                // Sleep for at most `MIN_SPARE_DELAY`, because a new stall may begin meanwhile,
+                // Sleep for at most `MIN_SPARE_DELAY`, because a new stall may start meanwhile,
                 // whose first spare connection is due sooner.
                 Some(at) => sleep_until(at.min(Instant::now() + MIN_SPARE_DELAY)).await,
                 None => self.started.notified().await,

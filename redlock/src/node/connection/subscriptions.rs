@@ -15,8 +15,9 @@ pub(super) struct Subscriptions {
     by_key: HashMap<String, Vec<Waiter>>,
     /// The keys whose channels this connection is subscribed to.
     active: BTreeSet<String>,
-    /// The keys whose subscribers have changed since the server was told. Each of them has a
-    /// subscriber or is active, so that the set is bounded while the server is down.
+    /// The keys whose subscribers have changed since we last updated the server. Each of them
+    /// either has a subscriber or is in `active`, which keeps this set bounded while the server is
+    /// down.
     changed: BTreeSet<String>,
 }
 

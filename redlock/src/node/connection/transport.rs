@@ -1,4 +1,4 @@
-//! What a worker needs from its server. Real and simulated servers offer it.
+//! The interface between a worker and its server, implemented for both real and simulated servers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::node::primary::Primary;
 use crate::node::{LongCounters, NodeInfo, Response};
 use crate::rng::Rng;
 
-/// Connects and logs in, and records its steps.
+/// A function that connects and logs in, recording each step in its [`Progress`].
 pub(crate) type ConnectFn<S> =
     Box<dyn Fn(Progress) -> BoxFuture<'static, Result<S, NodeError>> + Send + Sync>;
 
@@ -40,7 +40,7 @@ pub(super) struct ReadyConnection<S> {
 }
 
 impl<S: Session> Transport<S> {
-    /// Connects, loads the script, and tells the server `max_ttl`.
+    /// Connects, loads the script, and reports `max_ttl` to the server.
     pub(super) async fn open(
         self: Arc<Self>,
         progress: Progress,
@@ -58,13 +58,13 @@ impl<S: Session> Transport<S> {
     }
 }
 
-/// One connection. A server runs the calls and responds in their order. A cluster does not.
+/// One connection. A single server runs and responds to calls in order, but a cluster does not.
 pub(crate) trait Session: Send {
     /// The response to a call, before it is decoded.
     type RawResponse: Send;
 
-    /// Loads the script, tells the client's `max_ttl` and reads `INFO`. `None` if the user may not
-    /// run it.
+    /// Loads the script, reports the client's `max_ttl`, and returns the server's `INFO`. Returns
+    /// `None` if the user may not run `INFO`.
     fn handshake(
         &mut self,
         max_ttl: Option<Duration>,
@@ -76,7 +76,7 @@ pub(crate) trait Session: Send {
         None
     }
 
-    /// Returns what the Sentinels say of the server, if they have named it.
+    /// Returns the Sentinels' view of the server, if the node is behind Sentinels.
     fn primary(&self) -> Option<Primary> {
         None
     }
@@ -92,23 +92,24 @@ pub(crate) trait Session: Send {
         None
     }
 
-    /// Sends `requests` as one call when the returned future is first polled. With the client's
-    /// `time` of day, the call raises the high-water mark and makes short counters.
+    /// Sends `requests` as one call when the returned future is first polled. If the client's
+    /// `time` of day is given, the call raises the high-water mark to it and uses short counters.
     fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Self::RawResponse>;
 
-    /// Reads the response to `requests`: one reply each, in their order.
+    /// Decodes the response to a call into one reply per request, in order.
     fn decode_replies(requests: &[Pending], response: Self::RawResponse) -> Vec<Response>;
 
     /// Subscribes to releases of `keys`, or unsubscribes.
     fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::RawResponse>;
 
-    /// Waits for the next notice. The error is why the connection has ended. Cancel-safe.
+    /// Waits for the next notice. Fails with the reason once the connection has ended. Cancel-safe.
     fn next_notice(&mut self) -> impl Future<Output = Result<Notice, NodeError>> + Send;
 
     fn limits(&self) -> CallLimits;
 
-    /// Makes the end of the connection discard the requests that are not delivered yet. Otherwise
-    /// an acquire could still arrive, after its release on the next connection.
+    /// Ensures that closing the connection discards any requests that have not reached the server
+    /// yet. Otherwise an acquire could still arrive after its release has been sent on the next
+    /// connection.
     fn discard_undelivered(&mut self) {}
 }
 
@@ -116,12 +117,12 @@ pub(crate) type Call<A> = BoxFuture<'static, Result<A, CallError>>;
 
 /// Why a whole call failed.
 pub(crate) enum CallError {
-    /// The server has forgotten the script. Nothing was done.
+    /// The server has lost the script, so the call did not run.
     UnknownScript,
     /// The server rejected the call.
     Rejected(NodeError),
-    /// A shard of a cluster has not responded in time, and may still run the call. Or it does not
-    /// serve the call's slot.
+    /// A shard of a cluster either has not responded in time, and may still run the call, or does
+    /// not serve the call's slot.
     Silent(NodeError),
     /// The connection is broken.
     Broken(NodeError),
@@ -130,15 +131,16 @@ pub(crate) enum CallError {
 /// A notice about the lock on `key`.
 pub(crate) struct Notice {
     pub(crate) key: String,
-    /// The value of the released lock. `None` means that notices about `key` come from now on.
+    /// The value of the released lock. `None` means that the subscription to `key` has just
+    /// started.
     pub(crate) value: Option<Vec<u8>>,
 }
 
 /// Limits of the calls on one connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CallLimits {
-    /// Most calls without a response.
+    /// The maximum number of calls in flight.
     pub(crate) calls: usize,
-    /// Most lock keys in one call. A single request may have more.
+    /// The maximum number of lock keys in one call. A single request may exceed it.
     pub(crate) keys: usize,
 }

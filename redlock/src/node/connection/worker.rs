@@ -15,7 +15,7 @@ use super::{Pending, Session, SharedState, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::ConnectionState;
 
-/// The pauses between attempts to connect.
+/// The bounds of the delay between attempts to connect.
 const MIN_RECONNECT_DELAY: Duration = Duration::from_millis(10);
 const MAX_RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
@@ -121,7 +121,8 @@ impl<S: Session + 'static> Worker<S> {
         Ok(session)
     }
 
-    /// Uses a connection until it breaks, or a spare one replaces it. `Ok` when the work is done.
+    /// Uses a connection until it breaks or a spare replaces it. Returns `Ok` once there is no work
+    /// left.
     async fn serve(&mut self, session: S) -> Result<(), NodeError> {
         let mut exchange = Exchange::new(session, &self.state, &mut self.inbox);
         let ended = tokio::select! {

@@ -12,28 +12,29 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::MAX_TTL_KEY;
 
-/// About how many arguments and bytes a request has, so that a command seldom has to grow.
+/// Estimates of a request's size, used to preallocate a command so that it rarely has to grow.
 const ARGUMENTS_PER_REQUEST: usize = 5;
 const BYTES_PER_REQUEST: usize = 192;
 
-/// The letters of the plan: the terms of the request follow, they are the last ones that were
-/// given, or they are [`Terms::RELEASE`] or [`Terms::QUIET_RELEASE`].
+/// The letters of the plan. Each tells the script that a request's terms follow in the arguments,
+/// repeat the last ones given, or are [`Terms::RELEASE`] or [`Terms::QUIET_RELEASE`].
 const PLAN_NEW_TERMS: u8 = b't';
 const PLAN_SAME_TERMS: u8 = b's';
 const PLAN_RELEASE: u8 = b'r';
 const PLAN_QUIET_RELEASE: u8 = b'q';
 
-/// The key of the floor and its timer. No counter has these names, because they lack a hash tag.
-/// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
+/// The keys of the floor and of its timer. No counter has these names, because they lack a hash
+/// tag. NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
 const FLOOR_KEYS: [&str; 2] = ["redlock:fence:floor", "redlock:fence:timer"];
 
 /// What a call does with the server's floor.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum FloorMode {
     Ignored,
-    /// Its grants lie above the floor, and its counters are long.
+    /// The call grants only tokens above the floor, and uses long counters.
     Obeyed,
-    /// It also raises the high-water mark to this time of day, and makes short counters.
+    /// The call obeys the floor, raises the high-water mark to this time of day, and uses short
+    /// counters.
     Raised(u64),
 }
 
@@ -85,8 +86,8 @@ pub(super) fn encode(requests: &[Pending], floor: FloorMode, notices: NoticeMode
     command
 }
 
-/// Returns the command that tells the server the longest lease of this client. With zero, the
-/// command only reads what other clients have told.
+/// Returns the command that reports this client's longest lease to the server. If `max_ttl` is
+/// zero, the command only reads what other clients have reported.
 pub(super) fn report_max_ttl(max_ttl: Duration) -> Cmd {
     let mut command = evalsha(1, 1);
     command.arg(MAX_TTL_KEY);
@@ -100,7 +101,7 @@ pub(super) fn report_max_ttl(max_ttl: Duration) -> Cmd {
     command
 }
 
-/// Returns a command without requests, which names the keys of the floor and changes nothing.
+/// Returns a call that names the floor's keys but has no requests, so it changes nothing.
 pub(super) fn floor_probe() -> Cmd {
     let mut command = evalsha(0, FLOOR_KEYS.len());
     command.arg(&FLOOR_KEYS[..]).arg("");

@@ -1,5 +1,5 @@
-//! Sends commands to a whole cluster, so that the trouble of one shard stays within the calls to
-//! that shard.
+//! Sends commands to a whole cluster, so that a problem on one shard only affects the calls to that
+//! shard.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,11 +12,11 @@ use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
 use crate::protocol::fencing::hash_tag;
 
-/// The number of slots of a cluster.
+/// The number of hash slots in a cluster.
 pub(super) const SLOT_COUNT: u16 = 16_384;
 
-/// Sends `command` through a caller's client for a cluster. Retries it only after errors which
-/// prove that it has not run: its slot has moved, or the shard lacks the script.
+/// Sends `command` through the caller's own cluster client. It is only retried after an error that
+/// proves it did not run: its slot has moved, or the shard lacks the script.
 pub(super) async fn send(
     mut cluster: impl ConnectionLike,
     command: Cmd,
@@ -49,8 +49,9 @@ pub(super) fn call_error(error: &RedisError, command: &Cmd) -> CallError {
             let detail = format!("slot {slot} is being moved to another shard");
             CallError::Rejected(NodeError::new(Cause::NotReady, detail))
         }
-        // The server has left the cluster, or its name leads to another server by now. Only new
-        // connections show that, and the worker opens them for a silent shard.
+        // The server has left the cluster, or its host name now leads to another server. Only a new
+        // connection can reveal that, so report the shard as silent, which makes the worker open
+        // one.
         _ if matches!(error.code(), Some("MOVED" | "CLUSTERDOWN")) => {
             CallError::Silent(errors::node_error(error, None, true))
         }
@@ -62,8 +63,8 @@ pub(super) fn slots_command() -> Cmd {
     redis::cmd("CLUSTER").arg("SLOTS").clone()
 }
 
-/// Finds out whether a caller's client leads to several shards. No request waits for that, because
-/// the client may ask a server that hangs.
+/// Detects whether the caller's cluster client leads to several shards. Requests do not wait for
+/// the result, because the client may ask a server that hangs.
 pub(super) async fn detect_sharding(mut cluster: impl ConnectionLike, is_sharded: Arc<AtomicBool>) {
     let Ok(Value::Array(ranges)) = query(&mut cluster, &slots_command()).await else {
         return;
@@ -78,7 +79,8 @@ pub(super) async fn detect_sharding(mut cluster: impl ConnectionLike, is_sharded
     );
 }
 
-/// Returns the slot of a call of a script. Its first key follows the script and the number of keys.
+/// Returns the slot of a script call's first key, which comes after the script and the number of
+/// keys.
 pub(super) fn slot_of(command: &Cmd) -> Option<u16> {
     let key = argument_at(command, 3)
         .filter(|_| matches!(argument_at(command, 0), Some("EVALSHA" | "EVAL")));
@@ -111,8 +113,8 @@ fn key_slot(key: &str) -> u16 {
     crc % SLOT_COUNT
 }
 
-/// Prefers `EVAL`, because a caller's client sends `SCRIPT LOAD` to every server, and waits for all
-/// of them.
+/// Loads the script, and runs `command` again. This prefers `EVAL`, because the caller's cluster
+/// client sends `SCRIPT LOAD` to every server and waits for all of them.
 async fn load_and_retry(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
     match query(cluster, &script::to_eval(command)).await {
         Err(error) if errors::node_error(&error, None, true).is_lasting() => {

@@ -1,7 +1,7 @@
 //! Opens a connection step by step: name look-up, socket, TLS, login.
 //!
-//! The redis crate can do all this in one call. But that call does not tell which step is slow, and
-//! it reads the system's certificates each time.
+//! The redis crate can do all this in one call, but that call does not reveal which step is slow,
+//! and it rereads the system's certificates every time.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
@@ -43,7 +43,8 @@ pub(super) struct OpenConnection {
     pub(super) connection: MultiplexedConnection,
     /// The task that reads and writes the socket. Dropping it closes the socket.
     pub(super) driver: JoinSet<()>,
-    /// Has no effect on a Unix socket, or on a connection that the redis crate has opened.
+    /// Makes the socket close with a TCP reset. This has no effect on a Unix socket, or on a
+    /// connection that the redis crate has opened.
     pub(super) reset: ResetFlag,
 }
 
@@ -128,7 +129,8 @@ impl Dialer {
         }
     }
 
-    /// Sends `AUTH` over a connection that is closed afterwards.
+    /// Sends `AUTH` over a temporary connection, to get the server's own reason for rejecting the
+    /// login.
     async fn try_auth_separately(
         &self,
         info: ConnectionInfo,

@@ -13,15 +13,16 @@ use crate::node::connection::{Progress, Step};
 /// What the other end of a connection understands.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
-    /// RESP3, which carries notices beside the responses.
+    /// RESP3, which carries notices on the same connection as the responses.
     Resp3,
-    /// RESP2. A command that is not supported gets an error.
+    /// RESP2, where an unsupported command gets an error reply.
     Resp2,
-    /// RESP2, and only commands with a key. Any other one closes the connection, as in twemproxy.
+    /// RESP2, limited to commands that have a key. Any other command closes the connection, as in
+    /// twemproxy.
     KeysOnly,
 }
 
-/// The way to one server.
+/// Everything needed to connect to one server and find out its dialect.
 pub(super) struct ProtocolNegotiator<'a> {
     pub(super) dialer: &'a Dialer,
     pub(super) info: &'a ConnectionInfo,
@@ -67,8 +68,8 @@ impl ProtocolNegotiator<'_> {
         }
     }
 
-    /// Whether one connection responds to `PING`, and is then closed at `INFO`. A failed `HELLO` is
-    /// not enough to give up `INFO`, on which the restart guard depends.
+    /// Whether a new connection responds to `PING` and is then closed by `INFO`. A failed `HELLO`
+    /// alone is not enough reason to stop using `INFO`, because the restart guard depends on it.
     async fn closes_at_info(&self) -> bool {
         let Ok(mut link) = self.connect_resp2().await else {
             return false;

@@ -1,6 +1,6 @@
-//! Tells the errors of servers, proxies and TLS apart, and adds what to change. Many differ only in
-//! their text, so this file reads it once, and other files decide by the cause and kind that it
-//! finds.
+//! Classifies the errors of servers, proxies and TLS, and adds advice on what to change. Many
+//! errors differ only in their text, so this file inspects the text once, and other files rely on
+//! the resulting cause and kind.
 
 use redis::{ConnectionAddr, ErrorKind, RedisError};
 
@@ -8,8 +8,8 @@ use super::url::without_secret;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{CallError, Step};
 
-/// Classifies the error of a whole call. After `MOVED`, a connection that `is_routed` finds the
-/// right server next time.
+/// Classifies the error of a whole call. If the connection `is_routed`, `MOVED` is temporary,
+/// because the next call will find the right server.
 pub(super) fn call_error(error: &RedisError, is_routed: bool) -> CallError {
     let failure = node_error(error, None, is_routed);
     match error.code() {
@@ -78,8 +78,8 @@ pub(super) fn is_slot_moving(error: &RedisError) -> bool {
     matches!(error.code(), Some("ASK" | "TRYAGAIN"))
 }
 
-/// Rejections without a code of their own that end by themselves: too many clients, and a proxy
-/// without its server.
+/// Temporary rejections that have no error code of their own: the server has too many clients, or a
+/// proxy cannot reach its server.
 const TEMPORARY_ERROR_TEXTS: [&str; 3] = [
     "max number of clients",
     "no upstream host",
@@ -94,7 +94,8 @@ const PROXY_OUTAGE_TEXTS: [&str; 4] = [
     "broken pipe",
 ];
 
-/// Rejections that stay: the server or a proxy lacks a command, or the database that the URL names.
+/// Permanent rejections: the server or a proxy lacks a command, or lacks the database that the URL
+/// names.
 const PERMANENT_ERROR_TEXTS: [&str; 4] = [
     "unknown command",
     "unsupported command",
@@ -102,7 +103,8 @@ const PERMANENT_ERROR_TEXTS: [&str; 4] = [
     "select is not allowed",
 ];
 
-/// Whether a rejection contains one of `texts`. The client library takes the first word for a code.
+/// Whether `error` contains one of `texts`. This searches the error code too, because the redis
+/// crate treats the first word of any message as a code.
 fn mentions_any(error: &RedisError, texts: &[&str]) -> bool {
     let words = format!(
         "{} {}",
@@ -127,7 +129,7 @@ pub(super) fn cause(error: &RedisError) -> Cause {
     }
 }
 
-/// Words with which servers reject a command of the script that the user may not run.
+/// How a server's error starts when the script calls a command that the user may not run.
 const SCRIPT_ACL_ERROR_TEXTS: [&str; 2] =
     ["The user executing the script", "ACL failure in script"];
 
@@ -157,7 +159,7 @@ pub(super) fn operation_error(text: &str) -> NodeError {
     }
 }
 
-/// Returns the kind of failure for the error code of a server.
+/// Returns the cause that a server's error code stands for.
 fn cause_of_code(code: &str) -> Option<Cause> {
     match code {
         // Count `DENIED` as a failed login. A server in protected mode sends it to every client
@@ -171,7 +173,7 @@ fn cause_of_code(code: &str) -> Option<Cause> {
     }
 }
 
-/// Words with which servers reject a request, and the kind of failure that each stands for.
+/// Phrases in server errors, each with the kind of failure that it indicates.
 const KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
     ("permissions to access", FailureKind::ForbiddenKey),
     ("no permissions to run", FailureKind::ForbiddenCommand),
@@ -179,7 +181,7 @@ const KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
     ("No such master", FailureKind::UnknownService),
 ];
 
-/// Returns a failure with the words of a server.
+/// Creates an error from a server's message, and derives its kind from the text.
 fn server_error(cause: Cause, text: String) -> NodeError {
     let known = KINDS_BY_TEXT.iter().find(|(words, _)| text.contains(words));
     let kind = known.map_or(FailureKind::Other, |(_, kind)| *kind);
@@ -199,8 +201,8 @@ const TLS_URL_ADVICE: &str = "if the port expects TLS, write rediss://";
 
 const WRONG_NAME_TEXT: &str = "not valid for name";
 
-/// Words in errors of TLS that only a change of settings ends, each with its advice. The redis
-/// crate passes on some of these errors as text only.
+/// Phrases in TLS errors that only a change of settings can fix, each with its advice. We match on
+/// text because the redis crate passes some of these errors on as text only.
 const TLS_ADVICE_BY_TEXT: [(&str, &str); 8] = [
     ("CaUsedAsEndEntity", NEW_CERTIFICATE_ADVICE),
     ("UnsupportedCertVersion", NEW_CERTIFICATE_ADVICE),
@@ -212,8 +214,8 @@ const TLS_ADVICE_BY_TEXT: [(&str, &str); 8] = [
     ("received corrupt message", PLAIN_URL_ADVICE),
 ];
 
-/// Returns `failure` as a lasting one, if `error` shows that connecting needs other settings, such
-/// as a certificate or a crypto provider.
+/// Returns `failure` marked as lasting, if `error` shows that connecting requires different
+/// settings, such as a certificate or a crypto provider.
 fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeError> {
     if error.kind() == ErrorKind::InvalidClientConfig {
         return Some(failure.clone().into_lasting());
@@ -225,7 +227,8 @@ fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeErro
     Some(failure.clone().with_advice(advice).into_lasting())
 }
 
-/// Adds advice to `failure`, which stands for `error` in `step` of connecting to `address`.
+/// Adds advice to `failure`, which was converted from an `error` during `step` of connecting to
+/// `address`.
 pub(super) fn with_connect_advice(
     failure: NodeError,
     error: &RedisError,
@@ -257,7 +260,7 @@ pub(super) fn with_connect_advice(
     }
 }
 
-/// Words with which a server says that it is no part of a cluster.
+/// Phrases in the error of a server that is not part of a cluster.
 #[cfg(feature = "cluster")]
 const NOT_A_CLUSTER_TEXTS: [&str; 2] = ["cluster support disabled", "unknown command"];
 
@@ -271,11 +274,10 @@ fn has_ip_address(address: &ConnectionAddr) -> bool {
     matches!(address, ConnectionAddr::TcpTls { host, .. } if host.parse::<std::net::IpAddr>().is_ok())
 }
 
-/// Converts the error with which a `host` of a cluster has rejected the connection, or the question
-/// for its slots.
+/// Converts an error from connecting to a cluster's `host`, or from asking it for its slots.
 #[cfg(feature = "cluster")]
 pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
-    // The redis crate gives every rejection of `AUTH` this kind, even one that says "not now".
+    // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
     if error.kind() == ErrorKind::AuthenticationFailed && cause(error) != Cause::NotReady {
         return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
     }

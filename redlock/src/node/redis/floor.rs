@@ -7,11 +7,11 @@ use crate::error::{Cause, FailureKind};
 use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCounters;
 
-/// Tries the keys of the floor with `send`. Returns why the connection must do without them, if it
-/// must.
+/// Probes the floor's keys with `send`. Returns why the connection cannot use them, or `None` if it
+/// can.
 ///
-/// A client that does not see the floor relies on its clock. So a failure that passes, such as
-/// `BUSY`, leaves the floor in use.
+/// A client that cannot see the floor has to rely on its own clock, so the floor stays in use after
+/// a temporary failure such as `BUSY`.
 pub(super) fn check_floor_keys(
     send: &dyn Fn(Cmd) -> Call<Value>,
 ) -> impl Future<Output = Option<LongCounters>> + Send + use<> {
@@ -22,7 +22,7 @@ pub(super) fn check_floor_keys(
         };
         match (error.cause(), error.kind()) {
             (Cause::NotReady | Cause::Replica, _) => None,
-            // The user may not run the script at all, which says nothing of the keys.
+            // The user may not run the script at all, which tells us nothing about the keys.
             (_, FailureKind::ForbiddenCommand | FailureKind::UnknownCommand) => None,
             (_, FailureKind::WrongSlots) => Some(LongCounters::Slots),
             _ => Some(LongCounters::Forbidden),

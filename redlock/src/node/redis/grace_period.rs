@@ -1,5 +1,5 @@
-//! Measures for how long a running client has waited for a majority of the Sentinels, or for a
-//! server of its cluster.
+//! Measures how long a client has waited for a majority of the Sentinels, or for a server of its
+//! cluster, while the client itself was running.
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use crate::clock::Moment;
 
 /// How often a client checks the time while it waits.
 pub(super) const TICK_INTERVAL: Duration = Duration::from_millis(100);
-/// A longer time between two checks shows that the client was paused.
+/// If two checks are further apart than this, the client must have been paused.
 pub(super) const MAX_TICK_GAP: Duration = Duration::from_millis(400);
-/// How long a client waits.
+/// How long a client waits before it carries on without the servers.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// The wait. It begins again after a pause of the client, because the servers have had no chance
-/// then.
+/// A grace period in progress. It restarts after the client has been paused, because the servers
+/// had no chance to respond during the pause.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GracePeriod {
     since: Moment,
@@ -28,12 +28,12 @@ impl GracePeriod {
         }
     }
 
-    /// Lets the wait begin no earlier than at `moment`.
+    /// Moves the start of the grace period to `moment`, unless it already starts later.
     pub(super) fn not_before(&mut self, moment: Moment) {
         self.since = self.since.max(moment);
     }
 
-    /// Whether the wait is over. The caller must ask at least once in each [`TICK_INTERVAL`].
+    /// Whether the grace period is over. This must be called at least once every [`TICK_INTERVAL`].
     pub(super) fn is_over(&mut self, now: Moment) -> bool {
         if now.since(self.checked_at) > MAX_TICK_GAP {
             self.not_before(now);

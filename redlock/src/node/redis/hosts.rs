@@ -1,5 +1,5 @@
-//! What the URLs with several hosts have in common: the addresses that their hosts name, and one
-//! error for all of them.
+//! Shared code for URLs with several hosts: the addresses that those hosts announce, and combining
+//! their errors into one.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use super::url;
 use crate::error::{Cause, NodeError, join_reasons};
 use crate::protocol::quorum::quorum;
 
-/// A server, as a Sentinel or a cluster names it.
+/// A server's address, as announced by a Sentinel or a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Address {
     pub(super) host: String,
@@ -56,8 +56,8 @@ impl HostFailure {
     }
 }
 
-/// Returns one error for `failures`. It is lasting if most of them are, so one hung host does not
-/// hide a wrong password.
+/// Combines `failures` into one error. The result is lasting if a majority of the failures are, so
+/// one hung host cannot hide a wrong password.
 pub(super) fn combine_failures(failures: &[HostFailure]) -> NodeError {
     let reasons = failures
         .iter()

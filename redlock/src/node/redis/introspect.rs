@@ -2,8 +2,8 @@
 
 use redis::{Cmd, FromRedisValue as _, Value};
 
-/// Returns the commands whose responses name the role, to be tried in turn. No ACL can forbid
-/// `HELLO`, but some services lack it.
+/// Returns the commands that reveal a server's role, to be tried in order. No ACL can forbid
+/// `HELLO`, but some services do not support it.
 pub(super) fn role_commands() -> [Cmd; 2] {
     [redis::cmd("INFO"), redis::cmd("HELLO")]
 }

@@ -1,7 +1,8 @@
 //! Finds the commands of the script that the user may not run.
 //!
-//! Inside a script, older servers do not name the command that they reject. And a missing `PEXPIRE`
-//! or `DEL` would only show when the lock is held already. So each command is tried by itself.
+//! Each command is tried separately, because older servers do not say which command they rejected
+//! inside a script. Also, a missing `PEXPIRE` or `DEL` would otherwise only show up once a lock is
+//! already held.
 
 use futures_util::future::join_all;
 use redis::{Cmd, Value};
@@ -9,7 +10,7 @@ use redis::{Cmd, Value};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
 
-/// A key that never exists: it is the counter of no name.
+/// A key that never exists, because no lock name has it as its counter.
 const PROBE_KEY: &str = "redlock:fence:";
 
 /// The commands that a lock needs, with arguments that change nothing.

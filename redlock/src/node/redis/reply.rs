@@ -10,7 +10,8 @@ use crate::node::connection::Pending;
 use crate::node::{KeyState, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
 
-/// The reply that the script leaves out: the request has succeeded as it was asked.
+/// The reply that the script omits from its response. It means that the request succeeded exactly
+/// as asked.
 const SUCCESS_REPLY: &Value = &Value::Int(1);
 
 /// Decodes the response to one call: a reply to each of `requests`.
@@ -27,8 +28,9 @@ pub(super) fn decode_replies(requests: &[Pending], response: &Value) -> Vec<Resp
     requests.iter().zip(values).map(reply).collect()
 }
 
-/// Returns the reply to each of `count` requests. `None` unless `response` has the form that the
-/// head of `lock.lua` describes, because a request that is not listed counts as a success.
+/// Splits `response` into the replies to `count` requests. Returns `None` unless it has exactly the
+/// form described at the top of `lock.lua`, because any request that it does not list counts as a
+/// success.
 fn script_replies(response: &Value, count: usize) -> Option<Vec<&Value>> {
     let number = |value: &Value| match value {
         Value::Int(number) => usize::try_from(*number).ok(),

@@ -12,11 +12,11 @@ use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::protocol::fencing::{COUNTERS, lock_keys_of};
 
-/// How many keys one `SCAN` looks at. That takes a server less than a millisecond.
+/// How many keys one `SCAN` looks at. A server scans this many in less than a millisecond.
 const KEYS_PER_SCAN: usize = 500;
 
-/// Returns the lock keys with `prefix` that exist, over the connection that `opening` gives. The
-/// work runs on the crate's thread like all I/O, and ends when the future is dropped.
+/// Returns the existing lock keys that start with `prefix`, using the connection from `opening`.
+/// Like all I/O, the work runs on the crate's thread. It stops when the future is dropped.
 pub(super) async fn held_keys(
     opening: impl Future<Output = Result<RedisSession, NodeError>> + Send + 'static,
     prefix: String,
@@ -76,7 +76,7 @@ async fn scan(
             .zip(with_timeout(step_timeout, asking).await?)
         {
             // Skip a key whose `PTTL` is negative. That key is gone, or it never expires and so is
-            // no lease.
+            // not a lease.
             if parse::<i64>(left)? >= 0 {
                 held.push(key);
             }

@@ -1,5 +1,5 @@
 //! The script that applies every operation. One call can carry any sequence of operations, because
-//! a call costs a node more than most operations.
+//! the overhead of a call costs a node more than most operations do.
 
 use std::sync::LazyLock;
 
@@ -7,8 +7,8 @@ use redis::{Arg, Cmd, Script};
 
 use crate::protocol::resource::MAX_TTL_KEY;
 
-/// The script without comments and indentation, because a server takes at most 16 kB before the
-/// login. The lines keep their numbers.
+/// The script with its comments and indentation removed, because a server accepts at most 16 kB
+/// before the login. Line numbers are preserved.
 static SOURCE: LazyLock<String> = LazyLock::new(|| {
     let lines = include_str!("lock.lua").lines().map(str::trim_start);
     let code = lines.map(|line| if line.starts_with("--") { "" } else { line });

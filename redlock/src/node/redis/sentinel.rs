@@ -6,7 +6,7 @@
 //! connection whether the Sentinels still confirm that server. Both count the responses with a
 //! [tally]. Without a majority, the follower checks the server's [replicas] instead.
 //!
-//! The redis crate has a client for Sentinels. But it takes the word of one Sentinel, and asks only
+//! The redis crate has a client for Sentinels. However, it trusts a single Sentinel, and only asks
 //! when it connects.
 
 mod board;
@@ -34,7 +34,7 @@ use crate::error::NodeError;
 use crate::node::Warning;
 use crate::node::connection::{Progress, Step};
 
-/// The Sentinels of one node. They are asked from the first connection on, until this value is
+/// The Sentinels of one node. They are polled from the first connection until this value is
 /// dropped.
 pub(super) struct Sentinels {
     board: Arc<Board>,
@@ -65,7 +65,7 @@ impl Sentinels {
         Ok(session)
     }
 
-    /// Returns what stands against the promise across a failover.
+    /// Returns a warning for each unmet condition of a safe failover.
     pub(super) fn warnings(&self) -> Option<Arc<[Warning]>> {
         self.board.warnings.lock().clone()
     }

@@ -1,4 +1,4 @@
-//! One connection of the redis crate.
+//! Implements [`Session`] on top of a connection from the redis crate.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,10 +27,10 @@ use crate::node::{LongCounters, NodeInfo, Request, Response};
 /// The prefix of the channel on which the release of a key is published.
 const RELEASE_CHANNEL_PREFIX: &str = "redlock:released:";
 
-/// Most calls without a response. Beyond this limit, requests wait and then share a call.
+/// The maximum number of calls in flight. Further requests wait, and then share a call.
 const MAX_CALLS_IN_FLIGHT: usize = 128;
-/// Most lock keys in one call. A node runs one script at a time, and this many keys take it less
-/// than a millisecond.
+/// The maximum number of lock keys in one call. A node runs one script at a time, and handles this
+/// many keys in less than a millisecond.
 const MAX_KEYS_PER_CALL: usize = 256;
 
 /// Sends one command over a connection.
@@ -39,7 +39,7 @@ pub(super) type CommandSender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
 /// One connection to a server, or to a whole cluster.
 pub(super) struct RedisSession {
     send: CommandSender,
-    /// For subscriptions. `None` if the server sends no notices.
+    /// The connection used for subscriptions. `None` if the server sends no notices.
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
@@ -115,8 +115,8 @@ impl RedisSession {
         })
     }
 
-    /// Uses a connection whose `send` routes each command to the server of its key. The task
-    /// `upkeep` runs as long as the session, and notes in its argument whether there are
+    /// Wraps a connection whose `send` routes each command to the server that owns its key. The
+    /// `upkeep` task runs for as long as the session, and sets the flag it is given if there are
     /// several shards.
     pub(super) fn routed<U: Future<Output = ()> + Send + 'static>(
         send: impl Fn(Cmd) -> Call<Value> + Send + Sync + 'static,
@@ -150,7 +150,7 @@ impl RedisSession {
         }
     }
 
-    /// Notes that Sentinels have named the server. The task `following` keeps the standing of
+    /// Notes that Sentinels have named the server. The task `following` keeps the status of
     /// `primary` up to date.
     #[cfg(feature = "sentinel")]
     pub(super) fn follow(
@@ -190,13 +190,13 @@ impl RedisSession {
     }
 }
 
-/// Turns off the client's timeouts: after a request was given up, the order on the node would be
-/// unknown.
+/// Returns a configuration with the redis crate's timeouts turned off. If a request timed out
+/// there, we would no longer know the order of requests on the node.
 pub(super) fn connection_config() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(None)
         .set_response_timeout(None);
-    // Give the buffer room for every open call, so that no call waits to be sent.
+    // Give the buffer room for every call in flight, so that no call waits to be sent.
     config.set_pipeline_buffer_size(2 * MAX_CALLS_IN_FLIGHT)
 }
 
@@ -303,8 +303,8 @@ impl Session for RedisSession {
             Some(_) => FloorMode::Ignored,
             None => time.map_or(FloorMode::Obeyed, FloorMode::Raised),
         };
-        // No client of several shards subscribes, and the cluster would forward each notice to all
-        // of its servers.
+        // Omit notices if there are several shards. No client subscribes there, and the cluster
+        // would forward each notice to all of its servers.
         let notices = if self.is_sharded.load(Ordering::Relaxed) {
             NoticeMode::Omitted
         } else {
@@ -420,8 +420,8 @@ impl RedisSession {
         (loaded, info)
     }
 
-    /// Tries whether the user may subscribe and publish, on a channel that belongs to no lock.
-    /// `None` if the connection cannot carry notices.
+    /// Checks whether the user may subscribe and publish, using a channel that belongs to no lock.
+    /// Returns `None` if the connection cannot carry notices.
     fn probe_notices(&mut self) -> Option<impl Future<Output = bool> + Send + use<>> {
         self.subscriber.as_ref()?;
         let no_key = [String::new()];
@@ -438,8 +438,8 @@ impl RedisSession {
         })
     }
 
-    /// Sends `INFO`, and tells the server the longest lease of this client. The response is nil if
-    /// the user may not run `INFO`, or if any server of a cluster could respond.
+    /// Sends `INFO`, and reports this client's longest lease to the server. The response is nil if
+    /// the user may not run `INFO`, and on a cluster, where any of the servers could respond.
     fn send_info(&self, max_ttl: Option<Duration>) -> Call<Value> {
         if self.is_routed() {
             return Box::pin(std::future::ready(Ok(Value::Nil)));

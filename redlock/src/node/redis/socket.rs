@@ -1,7 +1,7 @@
 //! A TCP stream that can be told to discard what it has not delivered.
 //!
-//! After an ordinary close, the system keeps sending such bytes. They may reach the server later
-//! than the requests of the next connection.
+//! After an ordinary close, the operating system keeps sending the buffered bytes, so they may
+//! reach the server after the requests of the next connection.
 
 use std::io;
 use std::pin::Pin;
@@ -14,13 +14,13 @@ use redis::io::tcp::socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-/// A stream that ends with a reset if its [`ResetFlag`] was requested.
+/// A TCP stream that closes with a reset if its [`ResetFlag`] is set.
 pub(super) struct ResettableSocket {
     pub(super) stream: TcpStream,
     pub(super) reset: ResetFlag,
 }
 
-/// Whether a [`ResettableSocket`] ends with a reset. Clones share the choice.
+/// Whether a [`ResettableSocket`] closes with a reset. Clones share the flag.
 #[derive(Clone, Default)]
 pub(super) struct ResetFlag(Arc<AtomicBool>);
 

@@ -1,4 +1,5 @@
-//! Runs steps of connecting that may block, so that they do not stop the renewal of leases.
+//! Runs the steps of connecting that may block on other threads, so that they cannot hold up lease
+//! renewals.
 
 use std::io;
 use std::sync::Arc;
@@ -6,8 +7,8 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 
-/// Most threads for one step of one node. A blocked thread cannot be stopped, so without a limit
-/// each attempt would leave one more behind.
+/// The maximum number of threads for one step of one node. A blocked thread cannot be stopped, so
+/// without a limit, every attempt would leave another one behind.
 const MAX_THREADS: usize = 4;
 
 /// A bounded number of threads.
@@ -20,7 +21,7 @@ impl BlockingThreads {
     }
 
     /// Waits for a free thread, and runs `work` and its future there. If the caller stops waiting,
-    /// the future is dropped at its next await point. The error says that `work` has panicked.
+    /// the future is dropped at its next await point. Fails if `work` panics.
     pub(super) async fn run<F>(
         &self,
         work: impl FnOnce() -> F + Send + 'static,

@@ -1,4 +1,5 @@
-//! The TLS settings of a node: which certificates it trusts, and which one it shows.
+//! The TLS settings of a node: which certificates it trusts, and which client certificate it
+//! presents.
 
 pub(super) mod provider;
 
@@ -23,8 +24,8 @@ use crate::background;
 use crate::error::ConfigError;
 use crate::node::UNVERIFIED;
 
-/// The authorities of the system, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. Reading them
-/// takes milliseconds, so it is done once.
+/// The system's CA certificates, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. They are only read
+/// once, because that takes milliseconds.
 static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -34,19 +35,19 @@ static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
 /// The TLS settings of one node.
 #[derive(Default)]
 pub(super) struct TlsSettings {
-    /// The last ones that could be used.
+    /// The most recent credentials that were valid.
     credentials: Mutex<Credentials>,
     files: TlsFiles,
-    /// Whether an address of the node has had `#insecure`.
+    /// Whether any of the node's addresses has been used with `#insecure`.
     is_unverified: AtomicBool,
 }
 
-/// What a node trusts, and what it shows.
+/// The CA certificates that a node trusts, and the client certificate that it presents.
 #[derive(Clone, Default)]
 struct Credentials {
-    /// What the other fields were read from.
+    /// The PEM data that the other fields were parsed from.
     pem: Option<Arc<TlsCertificates>>,
-    /// `None` trusts the system's authorities.
+    /// The CA certificates to trust. `None` means those of the system.
     roots: Option<Arc<RootCertStore>>,
     identity: Option<Arc<CertifiedKey>>,
 }
@@ -64,7 +65,8 @@ impl Credentials {
 }
 
 impl TlsSettings {
-    /// Reads and checks `certificates`, which come from `files` if that names any.
+    /// Parses and validates `certificates`. If they came from files, `files` has the paths for
+    /// reloading them.
     pub(super) fn from_certificates(
         certificates: &TlsCertificates,
         files: TlsFiles,
@@ -76,8 +78,8 @@ impl TlsSettings {
         })
     }
 
-    /// Reads the files again, on one of `threads`. Keeps the last certificates if the files cannot
-    /// be used, as in the middle of their renewal.
+    /// Rereads the certificate files on one of `threads`. Keeps the previous certificates if the
+    /// files are unusable, for example while they are being renewed.
     pub(super) async fn reload(&self, threads: &BlockingThreads) {
         let last = self.credentials.lock().pem.clone();
         let Some(last) = last.filter(|_| !self.files.is_empty()) else {
@@ -94,7 +96,7 @@ impl TlsSettings {
         self.is_unverified.load(Ordering::Relaxed)
     }
 
-    /// Notes an address with `#insecure`, and logs the first one.
+    /// Logs a warning the first time that the node uses an address with `#insecure`.
     fn warn_if_unverified(&self, address: &ConnectionAddr) {
         let is_insecure = matches!(address, ConnectionAddr::TcpTls { insecure: true, .. });
         if is_insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
@@ -103,9 +105,9 @@ impl TlsSettings {
         }
     }
 
-    /// Returns what does the handshake with `address`. `None` if the redis crate must connect: the
-    /// address has settings of that crate, or the system has no authorities, which that crate may
-    /// have built in.
+    /// Returns the TLS connector for `address`, or `None` if the redis crate must connect instead.
+    /// That is the case if the address carries that crate's own TLS settings, or if the system has
+    /// no CA certificates, which that crate may have built in.
     pub(super) fn connector(&self, address: &ConnectionAddr) -> RedisResult<Option<TlsConnector>> {
         let ConnectionAddr::TcpTls {
             insecure,
@@ -215,7 +217,7 @@ fn invalid_pem(part: PemPart, reason: &str) -> ConfigError {
     }
 }
 
-/// Accepts every certificate of a server, for `#insecure`.
+/// A verifier that accepts any server certificate, used for `#insecure`.
 #[derive(Debug)]
 struct AcceptAnyCertificate(Arc<CryptoProvider>);
 

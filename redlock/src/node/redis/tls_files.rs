@@ -20,8 +20,8 @@ impl TlsFiles {
         self.cacert.is_none() && self.cert.is_none() && self.key.is_none()
     }
 
-    /// Returns the present content of the files. If a file cannot be read, its part comes from
-    /// `last`.
+    /// Returns the current contents of the files. If a file cannot be read, its contents are taken
+    /// from `last`.
     pub(super) fn read(&self, last: &TlsCertificates) -> TlsCertificates {
         let client = last.client_tls.as_ref().map(|last| ClientTlsConfig {
             client_cert: read_or(self.cert.as_deref(), &last.client_cert),

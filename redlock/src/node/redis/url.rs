@@ -1,4 +1,4 @@
-//! URLs of nodes, and names that show no secrets.
+//! Parses node URLs, and derives node names that contain no secrets.
 
 #[cfg(feature = "cluster")]
 pub(super) mod cluster;
@@ -36,7 +36,8 @@ pub(super) enum UrlKind {
 }
 
 impl UrlKind {
-    /// Reads the scheme of `url`. An unknown one counts as a server, and [`parse`] rejects it.
+    /// Determines the kind from the scheme of `url`. An unknown scheme counts as a server, so that
+    /// [`parse`] rejects it.
     pub(super) fn of(url: &str) -> Self {
         let scheme = scheme(url).unwrap_or_default().to_ascii_lowercase();
         match scheme.split_once('+') {
@@ -51,7 +52,7 @@ impl UrlKind {
 #[derive(Debug)]
 pub(super) struct ServerUrl {
     pub(super) info: ConnectionInfo,
-    /// Says which parameters are ignored, if there are any.
+    /// A warning that lists the ignored parameters, if there are any.
     pub(super) warning: Option<String>,
 }
 
@@ -63,8 +64,8 @@ pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     Ok(ServerUrl { info, warning })
 }
 
-/// Shows our form of a `url` that cannot be read, if other clients write Sentinels, a cluster or a
-/// list in this way.
+/// If an invalid `url` looks like another client's syntax for Sentinels, a cluster or a list of
+/// nodes, returns advice on how to write it for this crate.
 fn suggest_supported_form(url: &str) -> Option<String> {
     let scheme = scheme(url)?.to_ascii_lowercase();
     let (_, parameters) = url.split_once('?').unwrap_or_default();
@@ -105,7 +106,7 @@ fn parse_connection_info(url: &str) -> Result<ConnectionInfo, String> {
         .map_err(|error| format!("{}; {EXPECTED_FORM}", error.category()))
 }
 
-/// Finds mistakes that the client library does not explain, or takes for a host name.
+/// Catches mistakes that the redis crate would not explain, or would treat as part of a host name.
 fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     if url.is_empty() {
         return Err(format!("the URL is empty; {EXPECTED_FORM}"));
@@ -182,7 +183,7 @@ pub(super) fn node_name(address: &ConnectionAddr) -> String {
     }
 }
 
-/// Returns the URL of this `kind`, such as `cluster`, that has the server at `address` as its host.
+/// Returns a URL of this `kind`, such as `cluster`, whose host is `address`.
 pub(super) fn url_with_kind(kind: &str, address: &ConnectionAddr) -> String {
     match address {
         ConnectionAddr::Unix(_) => format!("redis+{kind}://HOST:PORT"),
@@ -190,8 +191,8 @@ pub(super) fn url_with_kind(kind: &str, address: &ConnectionAddr) -> String {
     }
 }
 
-/// Replaces `secret` in the error `text`. Also removes the arguments of an unknown command, where a
-/// server echoes the start of a long password, or of the script.
+/// Masks `secret` in the error `text`. Also removes the arguments from an "unknown command" error,
+/// because a server may echo the start of a long password or of the script there.
 pub(super) fn without_secret(text: &str, secret: Option<&str>) -> String {
     let text = text
         .split_once(", with args beginning with")

@@ -1,7 +1,7 @@
 //! Sends each call to the shard of its keys, for a `redis+cluster://` URL.
 //!
-//! The redis crate has a client for clusters. But it holds back all requests while it waits for a
-//! frozen host, and it does not reload the slots when a server has left the cluster.
+//! We do not use the redis crate's cluster client, because it holds back all requests while it
+//! waits for a frozen host, and does not reload the slots when a server has left the cluster.
 
 mod discovery;
 mod host;
@@ -34,17 +34,17 @@ use super::session::RedisSession;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, Progress, Step};
 
-/// How long a near primary may take to connect before the client goes on without it. Its calls then
-/// fail until it has connected.
+/// How long a nearby primary may take to connect before the client carries on without it. Calls to
+/// that primary then fail until it has connected.
 const PRIMARY_CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
-/// The least time between two reloads of the slots.
+/// The minimum time between two reloads of the slot map.
 const MIN_RELOAD_INTERVAL: Duration = Duration::from_millis(250);
-/// A reload asks the next host after this time without success, and gives up after
+/// How long a reload waits for one host before it also asks the next. It gives up after
 /// [`RELOAD_TIMEOUT`].
 const NEXT_HOST_DELAY: Duration = Duration::from_millis(20);
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often the known ids are refreshed without an error. The client must know a new replica
-/// before it takes over, and must forget a server that has left.
+/// How often the known node ids are refreshed while no call fails. The client must learn about a
+/// new replica before that replica takes over, and must forget a server that has left.
 const ID_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
 const ANNOUNCE_ADVICE: &str = "if the server works, the cluster may announce an address that clients cannot \
@@ -55,21 +55,21 @@ struct Router {
     cluster: Arc<Cluster>,
     dialer: Arc<Dialer>,
     hosts: Hosts,
-    /// The server that has told the slots first. It gets the commands that have no shard.
+    /// The server that first reported the slots. It receives the commands that belong to no shard.
     home: Arc<Host>,
     slots: Mutex<SlotMap>,
-    /// It is locked during a reload.
+    /// The result of the latest reload. The mutex is held while a reload is running.
     last_reload: tokio::sync::Mutex<Option<ReloadResult>>,
 }
 
 #[derive(Clone, Copy)]
 struct ReloadResult {
     ended_at: Instant,
-    /// Whether a server of the cluster has told the slots.
+    /// Whether a server of the cluster reported the slots.
     has_succeeded: bool,
 }
 
-/// The response of a shard. The outer error says that the command was not sent.
+/// The response of a shard. The outer error means that the command was not sent.
 type SendResult = Result<RedisResult<Value>, CallError>;
 
 /// Asks `cluster` for its slots, and connects to the primaries.
@@ -103,16 +103,19 @@ impl Router {
         loop {
             is_sharded.store(self.primaries().len() > 1, Ordering::Relaxed);
             sleep(ID_REFRESH_INTERVAL).await;
-            // Only a connection that is in use lives this long. A spare one that has found another
-            // cluster may have been discarded, because the known cluster was back in time.
+            // Commit to this cluster only now, because only a connection that is in use lives this
+            // long. A spare connection that found another cluster may have been discarded, because
+            // the known cluster came back in time.
             self.cluster.stay_with(self.hosts.identity(), &self.dialer);
-            // Keep the slots, which work. The server that responds may be out of date.
+            // Discard the fetched slot map. Ours is working, and the server that responds may be
+            // out of date.
             self.fetch_slots(Some(&self.home)).await;
         }
     }
 
-    /// Succeeds if one primary is connected. Then waits for the others as long again as it has
-    /// taken since `started_at`, and [`PRIMARY_CONNECT_TIMEOUT`] more.
+    /// Connects to the primaries, and succeeds if at least one connects. After the first one, waits
+    /// for the others for as long as has passed since `started_at`, plus
+    /// [`PRIMARY_CONNECT_TIMEOUT`].
     async fn connect_to_primaries(
         &self,
         started_at: Instant,
@@ -158,8 +161,8 @@ impl Router {
         response?.map_err(|error| cluster::call_error(&error, &command))
     }
 
-    /// Retries the command once if it has not run, and its slot turns out to belong to another
-    /// server.
+    /// Sends `command` to the primary of `slot`. Retries once if the command did not run and the
+    /// slot turns out to belong to another server.
     async fn send_to_shard(&self, slot: u16, command: &Cmd) -> SendResult {
         let first = self.owner(slot);
         let attempt = self.send_to_host(&first, command).await;
@@ -195,8 +198,8 @@ impl Router {
         let second = self.owner(slot);
         match attempt {
             _ if !Arc::ptr_eq(&first, &second) => self.send_to_host(&second, command).await,
-            // The whole cluster may have been replaced. For a silent shard, the worker connects
-            // again from the URL.
+            // The whole cluster may have been replaced. Report the shard as silent, which makes the
+            // worker reconnect from the URL.
             Err(CallError::Rejected(error)) if !reload.has_succeeded => {
                 Err(CallError::Silent(error))
             }
@@ -204,7 +207,7 @@ impl Router {
         }
     }
 
-    /// Returns the best response of any primary.
+    /// Sends `command` to every primary, and returns the most successful response.
     async fn send_to_all(&self, command: &Cmd) -> SendResult {
         let primaries = self.primaries();
         let attempts = join_all(
@@ -236,7 +239,7 @@ impl Router {
         }
     }
 
-    /// Replaces the slots after an error, unless that has just been done.
+    /// Reloads the slot map after an error, unless it has just been reloaded.
     async fn reload_slots(&self, informed: Option<&Arc<Host>>) -> ReloadResult {
         let mut last_reload = self.last_reload.lock().await;
         if let Some(recent) =
@@ -256,7 +259,8 @@ impl Router {
         })
     }
 
-    /// Returns the slots as any server of the cluster tells them. Asks the `informed` host first.
+    /// Fetches the slot map from whichever server of the cluster provides it first, starting with
+    /// the `informed` host.
     async fn fetch_slots(&self, informed: Option<&Arc<Host>>) -> Option<SlotMap> {
         let mut hosts = self.hosts.with_seeds(self.slots.lock().members());
         // Vary the order, so that one host that is out of date does not win each time.
@@ -278,7 +282,8 @@ impl Router {
         Some(slots)
     }
 
-    /// Returns the primary of `slot`. If the slot has none, any server says so.
+    /// Returns the primary of `slot`. If the slot has none, returns the home server, because any
+    /// server can report that error.
     fn owner(&self, slot: u16) -> Arc<Host> {
         match self.slots.lock().owner(slot) {
             Some(address) => self.hosts.get_or_add(address),
@@ -294,8 +299,8 @@ impl Router {
             .collect()
     }
 
-    /// Suggests why a primary cannot be reached, unless the cluster seems to have been replaced.
-    /// Lock errors then give that reason instead.
+    /// Adds a hint about why a primary may be unreachable. Omits it if the cluster seems to have
+    /// been replaced, because lock errors then give that reason instead.
     fn with_advice(&self, error: NodeError) -> NodeError {
         if *error.cause() == Cause::Refused && !self.cluster.warnings.has_foreign_host() {
             error.with_advice(ANNOUNCE_ADVICE)

@@ -9,9 +9,9 @@ use crate::node::connection::CallError;
 
 /// Classifies the error of a whole call on `connection`, which leads to `address`.
 ///
-/// `MOVED` has two meanings, so the server is asked for its role. A primary has only a part of a
-/// cluster, and that lasts. A replica is usually the old primary after a failover, and a new
-/// connection may lead to the new one.
+/// `MOVED` can mean two things, so this asks the server for its role. From a primary, it means that
+/// the server is only one part of a cluster, which is a lasting error. A replica is usually the old
+/// primary after a failover, so a new connection may lead to the new one.
 pub(super) async fn call_error(
     error: RedisError,
     mut connection: MultiplexedConnection,
@@ -35,7 +35,7 @@ pub(super) async fn call_error(
     CallError::Rejected(errors::node_error(&error, None, false).with_advice(&advice))
 }
 
-/// Fails if the server at `address` is a Sentinel. `response` is its `INFO`, or a list that begins
+/// Fails if the server at `address` is a Sentinel. `response` is its `INFO`, or a list that starts
 /// with it.
 pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Result<(), NodeError> {
     let first = response.as_sequence().and_then(<[Value]>::first);
@@ -53,9 +53,9 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
     Err(NodeError::new(Cause::Protocol, detail).into_lasting())
 }
 
-/// Adds advice to a `failure` while connecting, if the server lacks a command that only a Sentinel
-/// usually lacks. A Sentinel rejects such a command even before the login, so its `INFO` may be out
-/// of reach.
+/// Adds advice to a connection `failure` if the server lacks a command that usually only a Sentinel
+/// lacks. A Sentinel rejects such a command even before the login, so we may not be able to confirm
+/// this from its `INFO`.
 pub(super) fn with_sentinel_advice(failure: NodeError, address: &ConnectionAddr) -> NodeError {
     if failure.kind() != FailureKind::UnknownCommand {
         return failure;

@@ -7,11 +7,12 @@ use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
 use crate::protocol::fencing::{FencingToken, granted, raised};
 
-/// How long the timer runs.
+/// How long the floor's timer runs. Each time it runs out, the floor rises to the high-water mark.
 const TIMER_TTL: Duration = Duration::from_secs(50);
 /// How much longer than its lock key a short counter lives.
 const SHORT_COUNTER_EXTRA_TTL: Duration = Duration::from_secs(60);
-/// A counter raises the high-water mark if it is less than this above the time of day or the floor.
+/// A token raises the high-water mark only if it is less than this far above the time of day or the
+/// floor.
 const MAX_MARK_LEAD_MICROS: u64 = 1_000_000;
 
 /// The counters of one node. Times are by the node's clock.
@@ -26,11 +27,11 @@ pub(super) struct Counters {
     call: CurrentCall,
 }
 
-/// The call that the node runs.
+/// The call that the node is currently running.
 #[derive(Clone, Copy, Default)]
 struct CurrentCall {
     now: Duration,
-    /// The client's time of day, if the client makes short counters.
+    /// The client's time of day, if the client uses short counters.
     time: Option<u64>,
 }
 
@@ -39,12 +40,12 @@ struct CurrentCall {
 pub(super) struct CounterTtl {
     /// The remaining time of its lock key.
     pub(super) lock: Duration,
-    /// The life of a long counter.
+    /// The ttl of a long counter.
     pub(super) remember: Duration,
 }
 
 impl Counters {
-    /// Returns a node's counters whose floor and high-water mark are at `floor`.
+    /// Creates empty counters whose floor and high-water mark are at `floor`.
     pub(super) fn with_floor(floor: FencingToken) -> Self {
         Self {
             floor: floor.get(),
@@ -53,8 +54,8 @@ impl Counters {
         }
     }
 
-    /// Begins a call at the node's time `now`. With the client's `time` of day, the call raises the
-    /// high-water mark.
+    /// Starts a call at the node's time `now`. If the client's `time` of day is given, the call
+    /// raises the high-water mark to it.
     pub(super) fn start_call(&mut self, now: Duration, time: Option<u64>) {
         self.call = CurrentCall { now, time };
         let Some(time) = time else { return };
@@ -97,8 +98,8 @@ impl Counters {
             .ok_or_else(|| NodeError::new(Cause::Protocol, "the fencing counter is used up"))
     }
 
-    /// Raises the high-water mark as the script does for a writer, which chooses a life before it
-    /// has read the counters.
+    /// Raises the high-water mark in the same way as the script does for a writer, where it chooses
+    /// the counters' ttl before it has read them.
     pub(super) fn expect_grant(&mut self, proposal: FencingToken, span: u32) {
         if let Some(token) = granted(Some(self.floor()), proposal, span) {
             self.try_cover_with_mark(token);
@@ -129,8 +130,8 @@ impl Counters {
         FencingToken::new(floor).unwrap_or(FencingToken::ZERO)
     }
 
-    /// Whether the call may keep `token` in a short counter. Raises the high-water mark to a token
-    /// that is near.
+    /// Returns whether the call may store `token` in a short counter. First raises the high-water
+    /// mark to `token`, unless the token is too far ahead.
     fn try_cover_with_mark(&mut self, token: FencingToken) -> bool {
         let Some(time) = self.call.time else {
             return false;

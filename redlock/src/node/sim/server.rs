@@ -37,23 +37,25 @@ pub struct SimCounts {
     pub repeated_releases: u64,
 }
 
-/// What handles of one node share.
+/// The simulated server, shared by all handles of one node.
 pub(super) struct Server {
     name: String,
     pub(super) keys: BTreeMap<String, (String, Duration)>,
     pub(super) counters: Counters,
-    /// The longest `max_ttl` that a client has told, and when it is forgotten.
+    /// The longest `max_ttl` that a client has reported, and when that record expires.
     max_ttl: (Duration, Duration),
     clock: NodeClock,
-    /// How often the node was restarted, and when it was last; `None` if it never was.
+    /// How many times the node has been restarted. `started` is the time of the last restart, if
+    /// any.
     pub(super) starts: u64,
     started: Option<Duration>,
-    /// How many seconds the node's wall clock is ahead, and was at its start.
+    /// How many seconds the node's wall clock is ahead. `ahead_at_start` is the same at its last
+    /// start.
     pub(super) ahead: i64,
     ahead_at_start: i64,
     pub(super) up: bool,
     pub(super) counts: SimCounts,
-    /// Connections over a network. They notice when the node stops.
+    /// The connections over a simulated network, which are notified when the node stops.
     pub(super) connections: Vec<Weak<dyn StopListener>>,
     subscriptions: Vec<Subscription>,
     /// Notices that are not delivered yet; see [`deliver_notices`].
@@ -63,31 +65,32 @@ pub(super) struct Server {
 /// The client that has sent a request.
 #[derive(Clone, Copy)]
 pub(super) struct Caller {
-    /// Waiters of this handle for the same keys do not count as subscribers to a release.
+    /// The calling handle. Its own waiters for the same keys do not count as subscribers to a
+    /// release.
     pub(super) handle: Option<usize>,
     pub(super) clock: Clock,
     /// The client's time of day, if the request raises the high-water mark.
     pub(super) time: Option<u64>,
 }
 
-/// Receives the stop of a node.
+/// Something that is notified when a node stops.
 pub(super) trait StopListener: Send + Sync {
     fn node_stopped(&self);
 }
 
-/// Receives releases: the key, and the value of the lock.
+/// A callback for releases, which receives the key and the lock's value.
 pub(super) type ReleaseCallback = Arc<dyn Fn(&str, &str) + Send + Sync>;
 
 /// One subscription to releases.
 struct Subscription {
-    /// The handle or connection that it came over.
+    /// The handle or connection that subscribed.
     subscriber: usize,
     keys: Arc<[String]>,
     released: ReleaseCallback,
 }
 
-/// Delivers the notices that the last responses caused. Not under the server's lock, because
-/// subscribers may use it.
+/// Delivers the notices that the latest requests produced. The callbacks run without the server's
+/// mutex, because subscribers may use the server.
 pub(super) fn deliver_notices(server: &Mutex<Server>) {
     let notices = std::mem::take(&mut server.lock().notices);
     notices
@@ -99,7 +102,7 @@ pub(super) fn deliver_notices(server: &Mutex<Server>) {
 #[derive(Debug)]
 struct NodeClock {
     rate: f64,
-    /// When the rate was set, by tokio's clock and by this one.
+    /// When the rate was last set, according to both tokio's clock and this one.
     since: Option<(Instant, Duration)>,
 }
 
@@ -170,7 +173,7 @@ impl Server {
         self.counters.len(self.clock.now())
     }
 
-    /// Tells `released` of releases of one of `keys`.
+    /// Calls `released` whenever one of `keys` is released.
     pub(super) fn subscribe(
         &mut self,
         subscriber: usize,
@@ -238,7 +241,7 @@ impl Server {
         before
     }
 
-    /// Returns what the node tells a client with this `max_ttl` and this clock.
+    /// Returns the `INFO` that the node reports to a client with this `max_ttl` and clock.
     pub(super) fn info(&mut self, max_ttl: Option<Duration>, client: Clock) -> NodeInfo {
         let now = self.clock.now();
         let up = self.started.map_or(i64::MAX, |started| {
@@ -437,7 +440,7 @@ impl Server {
         claim.keys().iter().all(held)
     }
 
-    /// Sets the keys of `claim` that are not there.
+    /// Sets those keys of `claim` that do not exist yet.
     fn set_missing_keys(&mut self, claim: &Claim, lease: Lease) {
         for key in claim.keys().iter() {
             self.keys
@@ -461,7 +464,7 @@ impl Server {
     }
 }
 
-/// Returns how long a counter of `claim` may live, beside a lock key with `left` to live.
+/// Returns how long a counter of `claim` may live, if its lock key expires after `left`.
 pub(super) fn counter_ttl(claim: &Claim, left: Duration) -> CounterTtl {
     CounterTtl {
         lock: left,
@@ -472,7 +475,8 @@ pub(super) fn counter_ttl(claim: &Claim, left: Duration) -> CounterTtl {
 /// The node's time, and how long a key is to live from then.
 type Lease = (Duration, Duration);
 
-/// As Redis has it: whole milliseconds, rounded up so that a lease is never shorter than asked.
+/// Returns when a key expires. Redis counts whole milliseconds, so the ttl is rounded up to make
+/// sure that a lease is never shorter than requested.
 fn expiry_time((now, ttl): Lease) -> Duration {
     now + Duration::from_millis(millis(ttl))
 }

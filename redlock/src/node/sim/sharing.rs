@@ -14,7 +14,7 @@ use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
 struct ReaderRequest<'a> {
     claim: &'a Claim,
     operation: Operation,
-    /// The proposed token of a reader that joins, or the one of its lease.
+    /// The token that a joining reader proposes, or the token of an existing reader's lease.
     token: FencingToken,
     /// How long the reader stays from now. Only leaving makes this time shorter.
     time: Duration,
@@ -52,7 +52,8 @@ impl<'a> ReaderRequest<'a> {
     }
 }
 
-/// The readers of one lock key besides the one that asks, which comes last if it has the lock.
+/// The readers of one lock key: the remaining time of the requesting reader (zero if it is not
+/// listed), and all the `others`.
 struct SharedLock<'a> {
     key: &'a String,
     others: Vec<(String, Duration)>,
@@ -60,7 +61,8 @@ struct SharedLock<'a> {
 }
 
 impl Server {
-    /// Returns a key as a server shows it, with the times of readers in milliseconds.
+    /// Returns the state of `key` as a real server would report it, with the readers' times in
+    /// milliseconds.
     pub(super) fn inspect(&self, key: &str, now: Duration) -> KeyState {
         let Some((value, expires)) = self.keys.get(key) else {
             return KeyState::Free;
@@ -213,7 +215,8 @@ impl Server {
         self.publish(own, lock.key, reading.claim, SHARED)
     }
 
-    /// Writes the readers of `key`: `others`, and the one that asks with its time.
+    /// Stores the readers of `key`: the `others`, followed by the requesting reader with its
+    /// remaining time.
     fn write_readers(
         &mut self,
         key: &str,
@@ -239,8 +242,8 @@ impl Server {
     }
 }
 
-/// Returns the remaining time of each reader in the value of a lock key that ends after `left`.
-/// `None` if a writer has set it.
+/// Returns each unexpired reader and its remaining time, given the `value` of a lock key that
+/// expires after `left`. Returns `None` if a writer holds the key.
 fn live_readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
     let present = parse_readers(value)?
         .into_iter()
@@ -252,7 +255,7 @@ fn live_readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> 
     )
 }
 
-/// Returns each reader that `value` lists, and how long before the key it ends.
+/// Returns each reader listed in `value`, with how much earlier than the key it expires.
 fn parse_readers(value: &str) -> Option<Vec<(String, Duration)>> {
     let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
     let mut readers = Vec::new();

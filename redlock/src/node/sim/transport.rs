@@ -30,7 +30,7 @@ pub(super) struct SimTransport {
     rng: Arc<Rng>,
     /// The clock of the manager. The node's time of day follows it.
     client_clock: Arc<Mutex<Clock>>,
-    /// The present connection, and spare ones.
+    /// The current connection, and any spare ones.
     connections: Arc<Mutex<Vec<Weak<SimConnection>>>>,
 }
 
@@ -43,10 +43,11 @@ pub(super) struct SimSession {
     events: UnboundedReceiver<Event>,
 }
 
-/// What travels over one connection.
+/// The shared state of one connection, including the calls and responses in transit.
 pub(super) struct SimConnection {
     transport: SimTransport,
-    /// Which start of the node it belongs to. Later ones do not know it.
+    /// The node's restart count when the connection opened. After another restart, the node no
+    /// longer knows the connection.
     start: u64,
     traffic: Mutex<Traffic>,
     events: UnboundedSender<Event>,
@@ -65,9 +66,10 @@ struct Traffic {
     /// Responses on their way back, and when they arrive.
     responses: BTreeMap<u64, (Instant, Vec<Response>)>,
     last_id: u64,
-    /// When the last call arrives, and the last response: nothing overtakes.
+    /// When the latest call and the latest response arrive. Later ones never arrive sooner, so
+    /// nothing overtakes.
     clear: (Instant, Instant),
-    /// Whether the connection has lost something, and so everything behind it.
+    /// Whether the connection has lost a message, after which it loses everything else too.
     is_dead: bool,
 }
 
@@ -98,7 +100,7 @@ impl SimTransport {
         }
     }
 
-    /// Breaks the present connection. The client notices it at once.
+    /// Breaks the current connection. The client notices immediately.
     pub(super) fn reset(&self) {
         let connections = self.connections.lock().clone();
         for connection in connections.iter().filter_map(Weak::upgrade) {
@@ -271,7 +273,7 @@ impl Drop for SimSession {
 }
 
 impl SimConnection {
-    /// A call leaves. Returns when it arrives.
+    /// Sends a call towards the node. Returns its id and its arrival time.
     fn send_call(&self, caller: Caller, requests: Vec<Request>) -> (u64, Instant) {
         let delay = self.transport.random_latency();
         let is_lost = self
@@ -294,7 +296,7 @@ impl SimConnection {
         departed
     }
 
-    /// The node applies call `id`, after all calls before it.
+    /// Delivers call `id` and all earlier calls to the node, which applies them in order.
     fn deliver_call(&self, id: u64) {
         while let Some(SentCall {
             id: next,
@@ -336,7 +338,7 @@ impl SimConnection {
         }
     }
 
-    /// The responses to call `id` leave the node.
+    /// Sends the responses to call `id` back towards the client.
     fn respond(&self, id: u64, responses: Vec<Response>) {
         let delay = self.transport.random_latency();
         let is_lost = self
@@ -370,7 +372,8 @@ impl SimConnection {
         })
     }
 
-    /// From now on the connection carries nothing. The client notices later.
+    /// Makes the connection drop everything from now on. The client only notices after a random
+    /// delay.
     fn mark_dead(&self, traffic: &mut Traffic) {
         if !std::mem::replace(&mut traffic.is_dead, true) {
             let notice = self
@@ -398,7 +401,7 @@ impl SimConnection {
 }
 
 impl StopListener for SimConnection {
-    /// The node has stopped: the connection ends once the responses that it has sent are here.
+    /// Closes the connection once the responses that the node has already sent have arrived.
     fn node_stopped(&self) {
         let mut traffic = self.traffic();
         traffic.is_dead = true;

@@ -1,5 +1,5 @@
-//! The part of an exchange that is different for a cluster: calls travel in
-//! [lanes](super::super::lanes), and one shard can be silent while the others respond.
+//! How an exchange works on a cluster, where calls are sent in [lanes](super::super::lanes) and one
+//! shard can be silent while the others respond.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::lanes::Lane;
 use crate::node::connection::{CallError, Pending, Session};
 
-/// After this time, or the node timeout if that is longer, a call to a cluster fails. Otherwise the
-/// calls to a hung shard would fill the backlog, which all shards share.
+/// How long a call to a cluster may take, unless the node timeout is longer. Without this timeout,
+/// the calls to a hung shard would fill the backlog that all shards share.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl<S: Session + 'static> Exchange<'_, S> {
@@ -35,7 +35,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
     }
 
-    /// Handles the response to the open call of `lane`, and sends the lane's next call.
+    /// Handles the response to the call in flight on `lane`, and sends the lane's next call.
     pub(super) fn handle_lane_response(
         &mut self,
         lane: Lane,
@@ -92,8 +92,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
     }
 
-    /// Lets the oldest open call decide whether the cluster stalls. Responses in other lanes prove
-    /// nothing, because they may come from other shards.
+    /// Watches the oldest call in flight to decide whether the cluster has stalled. Responses in
+    /// other lanes prove nothing, because they may come from other shards.
     fn watch_oldest_call(&mut self) {
         let Some(oldest) = self
             .in_flight

@@ -14,21 +14,24 @@ use crate::error::NodeError;
 use crate::node::connection::Session;
 use crate::node::connection::calls::InFlightCall;
 
-/// How many shares the requests are split into.
+/// How many calls the waiting requests are split into.
 const OVERLAPPING_CALLS: usize = 3;
-/// Smaller calls are not worth their overhead.
+/// The minimum size of these calls, because smaller ones are not worth their overhead.
 const MIN_REQUESTS_PER_CALL: usize = 8;
-/// A longer round trip would leave the server idle between calls.
+/// The longest round trip at which requests are held back. With a longer one, the server would be
+/// idle between calls.
 const MAX_ROUND_TRIP: Duration = Duration::from_micros(200);
-/// After a slower response, requests are sent at once, because the network may have changed.
+/// If the latest response took longer than this, requests are sent immediately, because the network
+/// may have changed.
 const MAX_RESPONSE_TIME: Duration = Duration::from_millis(5);
-/// Most calls in a row that are sent ahead of a response. Responses come first in the exchange's
-/// loop, so without a limit, notices and `INFO` could wait for as long as the load lasts.
+/// The maximum number of consecutive calls sent ahead of a response. Responses have priority in the
+/// exchange's loop, so without a limit, notices and `INFO` could wait for as long as the load
+/// lasts.
 const MAX_EARLY_CALLS: usize = 32;
 
 impl<S: Session + 'static> Exchange<'_, S> {
-    /// Returns how many requests a call should have. `None` unless many requests wait for a
-    /// manager's only server, and that server is nearby.
+    /// Returns how many requests each call should carry. Returns `None` unless many requests are
+    /// waiting, and the server is nearby and is the manager's only node.
     pub(super) fn requests_per_call(&self) -> Option<usize> {
         let share = self.state.backlog.len() / OVERLAPPING_CALLS;
         if share < MIN_REQUESTS_PER_CALL
@@ -45,8 +48,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Whether the server has a call to run and another to continue with, so that further requests
     /// should stay in the client.
     ///
-    /// NOTE: at least half of the requests must be in flight. The node timeout follows the time of
-    /// calls, and would be too short for requests that wait behind many of them.
+    /// NOTE: at least half of the requests must be in flight. The node timeout adapts to how long
+    /// calls take, so it would be too short for requests that wait behind many of them.
     pub(super) fn server_has_enough_work(&self) -> bool {
         if self.in_flight.len() < 2 || self.requests_per_call().is_none() {
             return false;
@@ -56,8 +59,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
         2 * in_flight >= self.state.backlog.len()
     }
 
-    /// Sends the next call before the callers of `completed` are woken, because they may take this
-    /// thread's processor. Returns `completed` again.
+    /// Sends the next call before waking the callers of `completed`, because they may take over
+    /// this thread's CPU. Returns `completed` unchanged.
     pub(super) async fn keep_server_busy(
         &mut self,
         completed: InFlightCall,
@@ -72,7 +75,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
             return Ok(completed);
         };
         self.early_calls += 1;
-        // Keep the call open meanwhile, so that its requests are not lost if the connection ends.
+        // Keep the call in flight meanwhile, so that its requests are not lost if the connection
+        // ends.
         self.in_flight.put_back(completed);
         self.send_batch(Some(first));
         // Let the task that owns the socket write the call.

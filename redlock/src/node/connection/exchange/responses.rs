@@ -12,8 +12,9 @@ use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::{CallError, Pending, Session};
 use crate::node::{Reply, Request, Role};
 
-/// The least time between two checks of the floor's keys that rejected lone requests cause. A check
-/// holds up the connection, and usually the request's own name is forbidden.
+/// The minimum time between two checks of the floor's keys that are triggered by the rejection of a
+/// single request. A check holds up the connection, and the forbidden key is usually the request's
+/// own.
 const MIN_FLOOR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl<S: Session + 'static> Exchange<'_, S> {
@@ -100,9 +101,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
     }
 
-    /// Sends each of `requests` again, in a call of its own. The server has rejected their call
-    /// before it ran, because one key is forbidden or in another slot. The replay keeps the order,
-    /// and first tries the keys of the floor again.
+    /// Retries each of `requests` in its own call. The server rejected their shared call without
+    /// running it, because one key is forbidden or in another slot. The replay preserves their
+    /// order, and checks the floor's keys again first.
     fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
         let mut known = self.state.known.lock();
         // Learn from the error that the server has hash slots, because a sharded database behind
@@ -119,8 +120,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
         self.replay.add(requests);
     }
 
-    /// Handles the failure of one request. Only a replica ends the connection, because a new one
-    /// may lead to the new primary.
+    /// Handles the failure of one request. The connection only ends if the server is a replica,
+    /// because a new connection may lead to the new primary.
     fn handle_error(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
         let release = pending.fail(&error).filter(|_| !error.is_lasting());
         if *error.cause() == Cause::Replica {
@@ -133,7 +134,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         Ok(())
     }
 
-    /// Passes the reply to one request on to its caller. An error means that the node is a replica.
+    /// Passes one request's reply on to its caller. Fails if the server turns out to be a replica.
     fn handle_reply(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
         let is_release = matches!(pending.request, Request::Release { .. });
         let mut result = Ok(());
@@ -167,8 +168,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 self.state.record_info(info.as_deref());
                 // End the connection if the server is a replica, because after a failover a new
                 // connection may lead to the new primary. Do so only if the worker itself has asked
-                // for `INFO` and no other call is open, because closing the connection would fail
-                // the requests of callers.
+                // for `INFO` and no other call is in flight, because closing the connection would
+                // fail the requests of callers.
                 let is_idle = self.in_flight.is_empty() && !pending.has_caller();
                 if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
                     result = Err(NodeError::new(Cause::Replica, "the server is a replica"));

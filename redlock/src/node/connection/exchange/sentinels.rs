@@ -1,5 +1,4 @@
-//! The part of an exchange that is different behind Sentinels: a response counts only if they
-//! confirm its server.
+//! How an exchange works behind Sentinels, where a response only counts if they confirm its server.
 
 use super::Exchange;
 use crate::error::NodeError;
@@ -11,9 +10,9 @@ use crate::node::{ConnectionState, Request};
 type CallResult<S> = Result<<S as Session>::RawResponse, CallError>;
 
 impl<S: Session + 'static> Exchange<'_, S> {
-    /// Returns `call` as soon as its `response` counts, which has just arrived. If the server is
-    /// cut off, a rejection replaces the response to a grant or a renewal. Fails if the
-    /// Sentinels name another server.
+    /// Waits until `response`, which has just arrived, counts, and returns it with its `call`. If
+    /// the server is cut off, the response to a grant or a renewal is replaced by a rejection.
+    /// Fails if the Sentinels name another server.
     pub(super) async fn await_confirmation(
         &mut self,
         mut call: InFlightCall,
@@ -30,11 +29,11 @@ impl<S: Session + 'static> Exchange<'_, S> {
         let rejection = primary.cut_off_error();
         let mut counts = false;
         if !primary.is_cut_off() {
-            // Keep the call open meanwhile, so that its requests are not lost if the connection
-            // ends.
+            // Keep the call in flight meanwhile, so that its requests are not lost if the
+            // connection ends.
             self.in_flight.put_back(call);
-            // The server is not late, so it needs no spare connection, and rounds wait as they do
-            // for a new connection.
+            // We are waiting for the Sentinels and not for the server, so no spare connection is
+            // needed. Make rounds wait as they would for a new connection.
             self.state.stall.end();
             self.state.known.lock().connection = ConnectionState::Connecting;
             counts = primary.wait_for_confirmation(clock.now()).await?;

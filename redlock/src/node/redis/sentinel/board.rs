@@ -15,11 +15,11 @@ use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url::sentinel::SentinelUrl;
 
-/// How often each Sentinel is asked. A confirmation lasts twice as long, so the next one usually
-/// arrives in time.
+/// How often each Sentinel is polled. A confirmation is valid for twice as long, so the next one
+/// usually arrives in time.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What the tasks and the connections of one node share.
+/// The state shared by a node's polling tasks and its connections.
 pub(super) struct Board {
     pub(super) url: SentinelUrl,
     pub(super) dialer: Arc<Dialer>,
@@ -30,18 +30,18 @@ pub(super) struct Board {
     /// Marked as changed when a new connection needs fresh [`PrimaryDetails`].
     pub(super) details_wanted: watch::Sender<()>,
     pub(super) warnings: Mutex<Option<Arc<[Warning]>>>,
-    /// The latest standing of any connection.
+    /// The primary's status, as last updated by any connection.
     pub(super) status: Mutex<PrimaryStatus>,
 }
 
-/// The outcome of the latest question to a Sentinel. `None` while the first one is open.
+/// The result of the latest query to a Sentinel. `None` until the first query has finished.
 pub(super) type Report = Option<Result<Vote, NodeError>>;
 
 /// The server that a Sentinel names.
 #[derive(Clone, Debug)]
 pub(super) struct Vote {
     pub(super) address: Address,
-    /// When the client sent the question.
+    /// When the client sent the query.
     pub(super) asked_at: Moment,
     /// When the client last asked for the details.
     pub(super) details_asked_at: Moment,
@@ -49,12 +49,12 @@ pub(super) struct Vote {
     pub(super) details: Option<PrimaryDetails>,
 }
 
-/// What `SENTINEL MASTER` tells.
+/// The details that `SENTINEL MASTER` reports about the primary.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PrimaryDetails {
     /// The `config-epoch`, which rises with each failover.
     pub(super) epoch: u64,
-    /// For how long the Sentinel had named the server, at `received_at`.
+    /// How long the Sentinel had been naming the server, as of `received_at`.
     pub(super) age: Duration,
     pub(super) received_at: Moment,
     /// How many Sentinels the Sentinel knows, itself included.

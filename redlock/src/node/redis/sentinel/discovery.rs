@@ -1,8 +1,8 @@
 //! Chooses the server of a new connection.
 //!
 //! The client connects to each server that a Sentinel names, and checks its role. It then asks the
-//! Sentinels again, and counts only those votes. The Sentinels close all connections to a server
-//! whose role they change. So the votes are right for as long as the connection is open.
+//! Sentinels again, and counts only these later votes. The Sentinels close all connections to a
+//! server when they change its role, so the votes stay valid for as long as the connection is open.
 
 use std::time::Duration;
 
@@ -20,11 +20,10 @@ use crate::node::redis::hosts::{Address, HostFailure, combine_failures};
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
 
-/// How long the client waits after a majority for votes that could shorten the restart guard, and
-/// for connections that could show a further address of the primary.
+/// How long the client keeps waiting once it has a majority. A late vote could shorten the restart
+/// guard, and a late connection could reveal another address of the primary.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The chosen server.
 pub(super) struct ChosenPrimary {
     pub(super) addresses: Vec<Address>,
     pub(super) age: Option<Duration>,
@@ -109,7 +108,8 @@ impl Candidate {
 }
 
 impl Discovery<'_> {
-    /// Returns the number of a new candidate for `address`, unless there is one already.
+    /// Adds a candidate for `address` and returns its index, or returns `None` if it already
+    /// exists.
     fn add_candidate(&mut self, address: &Address) -> Option<usize> {
         if self
             .candidates
@@ -145,7 +145,8 @@ impl Discovery<'_> {
         same.map(|candidate| candidate.address.clone()).collect()
     }
 
-    /// Returns `None` if the client must wait.
+    /// Returns the connection to use or the error to report, or `None` if the client must keep
+    /// waiting.
     fn decide(&mut self, reports: &[Report], now: Moment) -> Option<DiscoveryResult> {
         let tally = Tally::new(reports, |vote| {
             Some(vote.details_asked_at) >= self.opened_at
@@ -159,7 +160,7 @@ impl Discovery<'_> {
         };
         if tally.votes().is_empty() {
             // A silent Sentinel may only be slow, so wait for it unless another one has rejected
-            // the client for good.
+            // the client permanently.
             let failed = errors()
                 .filter(|error| *error.cause() != Cause::Timeout)
                 .count();
@@ -251,7 +252,7 @@ impl Discovery<'_> {
         Some(opened.map(|opened| (opened.session, choice)))
     }
 
-    /// Says which servers the client waits for.
+    /// Describes what the client is waiting for, for use in a timeout error.
     fn describe_wait(&self) -> String {
         match self
             .candidates

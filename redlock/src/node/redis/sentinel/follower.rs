@@ -1,5 +1,5 @@
-//! Tells a connection whether the Sentinels still confirm its server, or else whether a replica
-//! follows it.
+//! Tells a connection whether the Sentinels still confirm its server and, if they do not, whether a
+//! replica follows that server.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::node::redis::grace_period::{MAX_TICK_GAP, TICK_INTERVAL};
 use crate::node::redis::introspect;
 use crate::node::redis::session::{CommandSender, is_never_allowed};
 
-/// Follows the votes on the server of one connection.
+/// Tracks the Sentinels' votes for the server of one connection.
 pub(super) struct Follower {
     board: Arc<Board>,
     choice: ChosenPrimary,
@@ -30,15 +30,15 @@ pub(super) struct Follower {
     awaits_agreement: bool,
     /// Whether rule 5 applies: the URL has enough Sentinels, and `INFO` has not been forbidden.
     checks_replicas: bool,
-    /// Sends a command over the locks' connection.
+    /// Sends a command over the connection that carries the locks.
     send: CommandSender,
     replicas: ReplicaCheck,
-    /// The open question about the replicas.
+    /// The `INFO` query about the replicas, while one is in flight.
     replica_query: Option<Call<Value>>,
 }
 
 impl Follower {
-    /// Returns the chosen server, and the task that keeps its standing up to date.
+    /// Returns the chosen server, and the task that keeps its status up to date.
     pub(super) fn start(
         board: Arc<Board>,
         choice: ChosenPrimary,
@@ -100,7 +100,7 @@ impl Follower {
         follower
     }
 
-    /// Updates the standing and the warnings. Returns whether a majority names the server.
+    /// Updates the status and the warnings. Returns whether a majority names the server.
     fn update(&mut self, reports: &[Report], now: Moment) -> bool {
         let Self { choice, status, .. } = self;
         let tally = Tally::new(reports, |vote| vote.asked_at >= choice.since);
@@ -112,7 +112,7 @@ impl Follower {
             if now <= until {
                 self.replicas.reset();
             }
-            // The wait for a majority begins with the next question.
+            // The grace period for a majority starts when the next query is due.
             choice
                 .grace_period
                 .not_before(asked_at.after(POLL_INTERVAL));
@@ -120,8 +120,8 @@ impl Follower {
                 status.agreed_at = Some(now);
             }
         } else if self.awaits_agreement {
-            // The Sentinels were divided when the client connected. Another connection helps only
-            // if they agree now.
+            // The Sentinels disagreed when the client connected, so reconnecting only helps if a
+            // majority now agrees on one address.
             status.successor = tally.winner().map(ToString::to_string);
         } else {
             let other = tally.majority_against(&choice.addresses);
@@ -141,8 +141,8 @@ impl Follower {
 
     fn continue_without_majority(&mut self, now: Moment) -> PrimarySupport {
         if !self.checks_replicas || planted("replicas-not-checked") {
-            // Responses count unconfirmed. But that ends with a pause of the client, during which
-            // the Sentinels may have switched.
+            // Let responses count without confirmation, but only for a moment. That way they stop
+            // counting if the client is paused, since the Sentinels may switch during the pause.
             self.status.confirmed_until = Some(now.after(MAX_TICK_GAP));
             return PrimarySupport::Unchecked;
         }
@@ -165,7 +165,8 @@ impl Follower {
         let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
         match self.replicas.record_answer(is_good, now) {
             Some(until) => self.status.confirm_until(until),
-            // After a cut, new connections reach the Sentinels sooner than the old ones do.
+            // Try new connections to the Sentinels, because after a network cut those get through
+            // sooner than the old ones.
             None => self.board.connecting.send_replace(()),
         }
     }

@@ -17,13 +17,13 @@ use crate::node::redis::hosts::Address;
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
 
-/// The time limit for connecting, unless the node timeout is longer. It allows for a second look-up
-/// of the host name.
+/// How long connecting may take, unless the node timeout is longer. This leaves time for a second
+/// lookup of the host name.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// After this time without a response, or the node timeout if that is longer, the connection is
-/// replaced.
+/// How long a Sentinel may be silent before its connection is replaced, unless the node timeout is
+/// longer.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// After this time without a response, a spare connection may ask too.
+/// How long a query may go without a response before it may be repeated over a spare connection.
 const SPARE_DELAY: Duration = Duration::from_millis(250);
 
 const LOGIN_ADVICE: &str = "put the Sentinels' login at the end of the URL: \
@@ -78,14 +78,14 @@ struct SentinelClient<'a> {
     board: &'a Board,
     info: &'a ConnectionInfo,
     session: Option<RedisSession>,
-    /// The vote of the last question, unless that has failed.
+    /// The vote from the previous query. `None` if that query failed.
     last: Option<Vote>,
     knew_the_service: bool,
 }
 
 impl SentinelClient<'_> {
-    /// Returns the present vote. If it names another server than the last one, its details are new
-    /// too.
+    /// Fetches the Sentinel's current vote. If it names a different server than the previous vote,
+    /// the details are fetched again too.
     async fn fetch_vote(&mut self, query: Query) -> Result<Vote, NodeError> {
         let last = self.last.take();
         let mut vote = self.query_or_reconnect(query).await?;
@@ -103,19 +103,19 @@ impl SentinelClient<'_> {
         Ok(vote)
     }
 
-    /// Asks over a new connection, beside a question that is late. The network may have dropped the
-    /// old connection.
+    /// Repeats a late query over a new connection, because the network may have dropped the old
+    /// one.
     ///
-    /// That is worthwhile only while locks are stopped: the client connects to the primary, or
-    /// finds it cut off. Each further attempt replaces the new connection, which may have begun
-    /// during an outage that is over.
+    /// This is only worthwhile while locks are stopped, that is, while the client is connecting to
+    /// the primary or finds it cut off. Each further attempt replaces the previous one, which may
+    /// have started during an outage that has since ended.
     async fn fetch_vote_as_spare(
         &mut self,
         connecting: &mut watch::Receiver<()>,
     ) -> Result<Vote, NodeError> {
         let mut is_due = async || {
             sleep(SPARE_DELAY).await;
-            // The board outlives this task, so there is no error.
+            // Ignore the result. This cannot fail, because the board outlives this task.
             let _ = connecting.changed().await;
         };
         is_due().await;
@@ -144,7 +144,8 @@ impl SentinelClient<'_> {
         self.query_with_timeout(session, query).await
     }
 
-    /// Keeps `session` for the next question, unless it is silent or closed.
+    /// Sends `query` with a timeout. Keeps `session` for the next query, unless it timed out or was
+    /// closed.
     async fn query_with_timeout(
         &mut self,
         mut session: RedisSession,
@@ -187,7 +188,8 @@ async fn send_query(
             Cause::Protocol,
             format!("the service `{service}` is unknown"),
         );
-        // A service that was known is usually between `SENTINEL REMOVE` and `SENTINEL MONITOR`.
+        // If the Sentinel knew the service before, it is probably between `SENTINEL REMOVE` and
+        // `SENTINEL MONITOR`, so the error is temporary.
         if knew_the_service {
             return Err(error);
         }
@@ -211,7 +213,7 @@ async fn send_query(
     })
 }
 
-/// Reads the response to `SENTINEL MASTER`, of a Sentinel that names `address`.
+/// Parses the response to `SENTINEL MASTER` from a Sentinel that names `address`.
 fn parse_details(address: &Address, response: Value) -> Option<PrimaryDetails> {
     let fields = HashMap::<String, String>::from_redis_value(response).ok()?;
     let number = |name: &str| fields.get(name)?.parse::<i64>().ok();
@@ -236,7 +238,7 @@ fn parse_details(address: &Address, response: Value) -> Option<PrimaryDetails> {
     })
 }
 
-/// Adds to the error of a Sentinel which part of the URL to change.
+/// Adds advice to a Sentinel's error about which part of the URL to change.
 fn with_advice(error: NodeError) -> NodeError {
     match error.kind() {
         FailureKind::UnknownCommand => error.with_advice(NOT_A_SENTINEL_ADVICE),
@@ -246,7 +248,7 @@ fn with_advice(error: NodeError) -> NodeError {
     }
 }
 
-/// Returns the advice for an unknown service, at a Sentinel that has the `known` ones.
+/// Returns the advice for an unknown service name, given the services `known` to the Sentinel.
 fn unknown_service_advice(known: &[String]) -> String {
     if known.is_empty() {
         "write the name from `sentinel monitor` after the hosts".to_owned()

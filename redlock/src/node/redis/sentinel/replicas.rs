@@ -11,32 +11,32 @@ use crate::node::primary::{CONFIRMATION, PrimaryStatus};
 /// take both the majority and the only replica with it.
 pub(super) const MIN_SENTINELS: usize = 3;
 
-/// For how long one report of a replica can keep the answers good.
+/// How long a single report from a replica can keep the answers good.
 const REPLICA_REPORT_TTL: Duration = Duration::from_secs(3);
 
-/// The questions of one connection about the replicas of its server.
+/// The state of one connection's `INFO` queries about its server's replicas.
 pub(super) struct ReplicaCheck {
-    /// When the open question was sent. There is only one at a time.
+    /// When the query in flight was sent. Only one is in flight at a time.
     asked_at: Option<Moment>,
-    /// The next question must wait until then.
+    /// The earliest time for the next query.
     next_at: Option<Moment>,
     state: ReplicaState,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ReplicaState {
-    /// A good answer counts.
+    /// A good answer lets responses count.
     Trusted,
     /// Locks have stopped.
     Missing,
-    /// The answers are good again. But they may rest on one old report, which a cut has held up or
-    /// a stalled server has read late.
+    /// The answers are good again, but they may all rest on one old report that a network cut
+    /// delayed or a stalled server read late.
     Returning { since: Moment },
 }
 
 impl ReplicaCheck {
-    /// Begins the questions of a new connection. A stop in the `earlier` standing of the node goes
-    /// on.
+    /// Starts the check for a new connection. If locks were stopped in the node's `earlier` status,
+    /// they stay stopped.
     pub(super) fn new(earlier: &PrimaryStatus, now: Moment) -> Self {
         let has_stopped = earlier.is_cut_off || has_lapsed(earlier.confirmed_until, now);
         Self {
@@ -50,8 +50,8 @@ impl ReplicaCheck {
         }
     }
 
-    /// Returns whether a question is due, and notes that it is sent. Responses have counted until
-    /// `confirmed_until`.
+    /// Returns whether a query is due, and if so records it as sent. `confirmed_until` is the time
+    /// up to which responses have counted.
     pub(super) fn start_query_if_due(
         &mut self,
         confirmed_until: Option<Moment>,
@@ -75,7 +75,8 @@ impl ReplicaCheck {
         true
     }
 
-    /// Notes the answer to the open question. Returns until when it lets responses count.
+    /// Records the answer to the query in flight. Returns the time until which responses may count,
+    /// or `None` if the answer does not let them count.
     pub(super) fn record_answer(&mut self, is_good: bool, now: Moment) -> Option<Moment> {
         let is_good = is_good && !self.is_overdue(now);
         let asked_at = self.asked_at.take()?;
@@ -105,7 +106,7 @@ impl ReplicaCheck {
     }
 }
 
-/// Whether responses have not counted for so long that the Sentinels may have switched.
+/// Whether the last confirmation expired so long ago that the Sentinels may have switched.
 fn has_lapsed(confirmed_until: Option<Moment>, now: Moment) -> bool {
     confirmed_until.is_some_and(|until| now.since(until) >= REPLICA_REPORT_TTL)
 }

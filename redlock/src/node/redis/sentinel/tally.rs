@@ -38,8 +38,8 @@ impl<'a> Tally<'a> {
         votes.filter(|vote| server.contains(&vote.address))
     }
 
-    /// Returns the latest moment after which a majority was asked, and has named `server`. `None`
-    /// if no majority names it.
+    /// Returns the latest moment such that a majority has named `server` in reply to queries sent
+    /// at or after that moment. Returns `None` if no majority names it.
     pub(super) fn confirmed_at(&self, server: &[Address]) -> Option<Moment> {
         let times = sort_descending(self.votes_for(server).map(|vote| vote.asked_at));
         times.get(self.majority - 1).copied()
@@ -51,8 +51,8 @@ impl<'a> Tally<'a> {
         addresses.find(|address| self.confirmed_at(std::slice::from_ref(address)).is_some())
     }
 
-    /// Returns an address outside `server`, if a majority names such addresses. They may all lead
-    /// to one server.
+    /// If a majority names addresses outside `server`, returns one of them. They need not be equal,
+    /// because they may all lead to the same server.
     pub(super) fn majority_against(&self, server: &[Address]) -> Option<&'a Address> {
         let addresses = self.votes.iter().map(|vote| &vote.address);
         addresses
@@ -65,12 +65,12 @@ impl<'a> Tally<'a> {
         self.votes_for(server).count() < self.votes.len()
     }
 
-    /// Returns for how long a majority has named `server`. If fewer Sentinels tell their time, it
-    /// is the shortest one.
+    /// Returns how long a majority has been naming `server`. If fewer Sentinels than a majority
+    /// report a time, returns the shortest reported one.
     ///
-    /// One Sentinel cannot raise the result. That matters if it has missed a failover, and the
-    /// failover back. With all three votes, one Sentinel that has restarted does not lower it
-    /// either.
+    /// A single Sentinel cannot raise the result, which matters if it has missed both a failover
+    /// and the failover back. If all three vote, a single restarted Sentinel cannot lower the
+    /// result either.
     pub(super) fn age(&self, server: &[Address], now: Moment) -> Option<Duration> {
         let details = self.votes_for(server).filter_map(|vote| vote.details);
         let ages = sort_descending(

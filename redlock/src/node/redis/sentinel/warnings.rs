@@ -1,4 +1,4 @@
-//! Warns of each condition of the promise across a failover that is not met.
+//! Warns about each unmet condition for keeping locks exclusive across a failover.
 
 use std::time::Duration;
 
@@ -17,29 +17,30 @@ const TWO_SENTINELS_WARNING: &str =
 const SHORT_RESTART_GUARD_WARNING: &str = "the restart guard is off or shorter than its default, so a failover can give a lock two \
      holders";
 
-/// What lets the responses of the primary count.
+/// What, if anything, justifies counting the primary's responses.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PrimarySupport {
-    /// A majority of the Sentinels, or the client still waits for one.
+    /// A majority of the Sentinels confirms the primary, or the client is still waiting for one.
     Majority,
-    /// A replica that follows the primary.
+    /// There is no majority, but a replica follows the primary.
     Replica,
-    /// Nothing, but they count because the client cannot check the replicas.
+    /// There is no majority, but responses count anyway because the client cannot check the
+    /// replicas.
     Unchecked,
-    /// Nothing, so they do not count.
+    /// There is neither a majority nor a replica, so responses do not count.
     CutOff,
 }
 
-/// Returns the shortest `down-after-milliseconds` of a Sentinel, if it is too short for the promise
-/// while a machine is cut off.
+/// Returns the shortest `down-after-milliseconds` of a Sentinel, if it is too short to keep locks
+/// exclusive while a machine is cut off.
 pub(super) fn short_down_after(reports: &[Report]) -> Option<Duration> {
     let votes = reports.iter().flatten().flatten();
     let shortest = votes.filter_map(|vote| vote.details?.down_after).min()?;
     (shortest < LEAST_DOWN_AFTER && reports.len() >= MIN_SENTINELS).then_some(shortest)
 }
 
-/// Puts the present warnings on the board, and logs the new ones. The client uses the server with
-/// these `addresses`.
+/// Puts the current warnings on the board, and logs the new ones. `addresses` belong to the server
+/// that the client is using.
 pub(super) fn update(
     board: &Board,
     reports: &[Report],

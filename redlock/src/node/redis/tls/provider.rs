@@ -15,16 +15,17 @@ pub(super) fn crypto_provider() -> RedisResult<Arc<CryptoProvider>> {
     installed.or_else(fallback_provider).ok_or_else(missing)
 }
 
-/// Installs a provider for the process, unless it has one. Only connections that the redis crate
-/// opens need this. That crate makes rustls install a provider anyway, and rustls then panics if
-/// several are compiled in.
+/// Installs a process-wide provider, unless there already is one. Only connections that the redis
+/// crate opens need this. That crate would otherwise make rustls install a provider itself, which
+/// panics if several are compiled in.
 pub(in crate::node::redis) fn install_provider() -> RedisResult<()> {
     // Ignore the error, which only means that the process has a provider already.
     let _ = Arc::unwrap_or_clone(crypto_provider()?).install_default();
     Ok(())
 }
 
-/// Returns ring. It is not installed, so the application can still install its own provider.
+/// Returns the ring provider without installing it, so that the application can still install its
+/// own.
 #[cfg(feature = "tls")]
 #[allow(
     deprecated,
@@ -34,8 +35,8 @@ fn fallback_provider() -> Option<Arc<CryptoProvider>> {
     Some(Arc::new(rustls::crypto::ring::default_provider()))
 }
 
-/// Lets rustls install the provider of its crate features, as every other client of rustls does.
-/// `None` if the features name no provider, or several.
+/// Lets rustls install the provider that its crate features select, as every other user of rustls
+/// does. Returns `None` if the features select no provider, or several.
 #[cfg(not(feature = "tls"))]
 fn fallback_provider() -> Option<Arc<CryptoProvider>> {
     static TRIED: std::sync::Once = std::sync::Once::new();

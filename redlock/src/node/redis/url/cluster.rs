@@ -8,11 +8,11 @@ use crate::error::ConfigError;
 
 const DEFAULT_PORT: u16 = 6379;
 
-/// Some servers of a cluster.
+/// A parsed `redis+cluster://` URL, which lists some of the cluster's servers.
 pub(in crate::node::redis) struct ClusterUrl {
     /// The URL without its login.
     pub(in crate::node::redis) name: String,
-    /// At least one. All have the same login and kind of TLS.
+    /// The hosts in the URL. There is at least one, and all have the same login and TLS mode.
     pub(in crate::node::redis) seeds: Vec<ConnectionInfo>,
 }
 

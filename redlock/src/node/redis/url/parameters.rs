@@ -1,6 +1,8 @@
-//! The parameters of a plain URL. Other Redis clients read many that this crate does not.
+//! Checks the query parameters of a plain URL. Other Redis clients support many that this crate
+//! does not.
 //!
-//! Messages show no value but the number of a database, because a value may be a secret.
+//! Messages never show a parameter's value, except for a database number, because a value may be a
+//! secret.
 
 use redis::{ConnectionAddr, ConnectionInfo};
 use url::Url;
@@ -9,7 +11,7 @@ use super::{SENTINEL_FORM, node_name};
 
 /// The values with which other clients turn an option off.
 const OFF_VALUES: [&str; 8] = ["0", "f", "false", "n", "no", "off", "disable", "disabled"];
-/// Parts of the names of parameters whose value may be a secret.
+/// If a parameter's name contains one of these, its value may be a secret.
 const SECRET_NAME_PARTS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", "key"];
 
 /// Checks the parameters of `url`, which was read as `info`. Returns a warning if some are ignored.
@@ -37,7 +39,8 @@ pub(super) fn check(url: &str, info: &ConnectionInfo) -> Result<Option<String>, 
     Ok(ignored.warning(info.addr()))
 }
 
-/// Whether the parameter names the URL's database. False if its value is no number.
+/// Returns `true` if the parameter names the URL's database, and `false` if its value is not a
+/// number. Fails if it names another database.
 fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Result<bool, String> {
     let used = info.redis_settings().db();
     match value.trim().parse::<i64>() {
@@ -57,7 +60,8 @@ fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Resul
     }
 }
 
-/// Whether the parameter asks for nothing that the scheme lacks. False if it has no meaning.
+/// Returns `true` if the parameter asks for nothing that the scheme lacks, and `false` if it is
+/// meaningless here. Fails if it asks for TLS on a plain TCP URL.
 fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Result<bool, String> {
     match address {
         _ if value.is_empty() => Ok(false),

@@ -1,14 +1,14 @@
 //! The parts that the URLs of a cluster and of Sentinels have in common.
 //!
-//! No parser of URLs takes several hosts. So each host gets a plain URL of its own, with the same
-//! login.
+//! URL parsers do not accept several hosts, so each host is turned into its own plain URL with the
+//! same login.
 
 use redis::ConnectionInfo;
 
 use super::text::{has_tls, host_and_port};
 use super::{ENCODING_ADVICE, ONLY_INSECURE_MESSAGE, parse_connection_info};
 
-/// A URL with several hosts. Its texts are still percent-encoded.
+/// The parts of a URL with several hosts, still percent-encoded.
 pub(in crate::node::redis) struct UrlParts<'a> {
     /// The scheme before the `+`.
     scheme: &'a str,
@@ -18,9 +18,9 @@ pub(in crate::node::redis) struct UrlParts<'a> {
     login: &'a str,
     /// Each is `host:port`.
     addresses: Vec<String>,
-    /// Without slashes at its ends.
+    /// The path, without leading or trailing slashes.
     pub(in crate::node::redis) path: &'a str,
-    /// Without the `?`.
+    /// The query, without its `?`.
     pub(in crate::node::redis) query: &'a str,
     /// Empty, or `#insecure`.
     fragment: &'a str,

@@ -9,11 +9,11 @@ use crate::error::ConfigError;
 const PARAMETERS_FORM: &str = "[?sentinel_username=…&sentinel_password=…]";
 const DEFAULT_PORT: u16 = 26379;
 
-/// Sentinels, and the service whose primary they know.
+/// A parsed `redis+sentinel://` URL: the Sentinels, and the service whose primary they monitor.
 pub(in crate::node::redis) struct SentinelUrl {
     /// The URL without logins and database.
     pub(in crate::node::redis) name: String,
-    /// At least one, with the login of the parameters.
+    /// The Sentinels, each with the login from the URL's parameters. There is at least one.
     pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
     pub(in crate::node::redis) service: String,
     /// The login and the database on the primary.
@@ -69,7 +69,7 @@ fn parse_sentinel_login(query: &str) -> Result<RedisConnectionInfo, String> {
             Some(("sentinel_username" | "sentinel_password", "")) => login,
             Some(("sentinel_username", name)) => login.set_username(percent_decode(name)),
             Some(("sentinel_password", password)) => login.set_password(percent_decode(password)),
-            // Do not name an unknown parameter behind the password, because it may be the rest of a
+            // Do not name an unknown parameter after the password, because it may be the rest of a
             // password that contains `&`.
             _ if login.password().is_some() => {
                 let reason = "the parameter after sentinel_password is unknown; in a password \
@@ -92,7 +92,7 @@ fn parse_sentinel_login(query: &str) -> Result<RedisConnectionInfo, String> {
     Ok(login)
 }
 
-/// Decodes `%XX`. A `+` stays, as in the password before the hosts.
+/// Decodes `%XX` escapes. A `+` is left as it is, just like in the password before the hosts.
 fn percent_decode(text: &str) -> String {
     let pair = format!("={}", text.replace('+', "%2B").replace('&', "%26"));
     let pairs = ::url::form_urlencoded::parse(pair.as_bytes());

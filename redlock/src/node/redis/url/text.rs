@@ -1,11 +1,12 @@
-//! URLs as text, which may be invalid: splits lists, and hides everything that may be a secret.
+//! Works on URLs as plain text, which may be invalid: splits lists of URLs, and masks anything that
+//! may be a secret.
 
 use std::net::Ipv6Addr;
 
 use crate::protocol::resource::shorten;
 
-/// Splits a list of URLs at its commas. A comma remains if no URL begins behind it, as in a
-/// password or between the hosts of a cluster.
+/// Splits a comma-separated list of URLs. A comma only separates if a new URL starts after it, so
+/// commas in a password or between a cluster's hosts are kept.
 pub fn split_urls(list: &str) -> Vec<&str> {
     let mut urls = Vec::new();
     let mut start = 0;
@@ -20,7 +21,8 @@ pub fn split_urls(list: &str) -> Vec<&str> {
     urls
 }
 
-/// Returns a list of URLs as messages may show it: without user, password and parameters.
+/// Returns a list of URLs in a form that is safe for messages, with users, passwords and parameters
+/// masked.
 #[must_use]
 pub fn mask_urls(list: &str) -> String {
     split_urls(list)
@@ -38,7 +40,7 @@ pub fn has_tls(url: &str) -> bool {
     scheme.eq_ignore_ascii_case("rediss") || scheme.eq_ignore_ascii_case("valkeys")
 }
 
-/// Returns what stands before `://`, if it can be a scheme.
+/// Returns the text before `://`, if it can be a scheme.
 pub(super) fn scheme(url: &str) -> Option<&str> {
     let (scheme, _) = url.split_once("://")?;
     scheme
@@ -65,16 +67,17 @@ pub(super) fn host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
     (is_host && port.is_none_or(is_port)).then_some((host, port))
 }
 
-/// Whether `text` is surely one `host[:port]`, or several with commas between them. In `me:12,ab` a
-/// host without a port follows one with a port, so this may be a user and a password.
+/// Whether `text` is definitely a `host[:port]` or a comma-separated list of them. A host without a
+/// port may not follow one with a port, because text like `me:12,ab` could be a user and a
+/// password.
 pub(super) fn are_addresses(text: &str) -> bool {
     let has_port = |address: &str| Some(host_and_port(address.trim())?.1.is_some());
     let ports: Option<Vec<bool>> = text.split(',').map(has_port).collect();
     ports.is_some_and(|ports| ports.is_sorted())
 }
 
-/// Shows scheme, hosts, ports and path of `url`. Hides what stands before the last `@`, parameters,
-/// and a port that is no number, which may be a password without a host.
+/// Returns `url` with only its scheme, hosts, ports and path visible. Masks everything before the
+/// last `@`, the parameters, and a non-numeric port, which may be a password whose host is missing.
 pub(super) fn masked(url: &str) -> String {
     let scheme = scheme(url).map_or(0, |scheme| scheme.len() + 3);
     let (scheme, rest) = url.split_at(scheme);

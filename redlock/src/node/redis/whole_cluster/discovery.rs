@@ -1,4 +1,4 @@
-//! Finds the client's cluster for a new connection, beginning with the hosts of the URL.
+//! Finds the client's cluster for a new connection, starting from the hosts in the URL.
 
 mod host_check;
 
@@ -26,8 +26,8 @@ use crate::node::redis::grace_period::{GracePeriod, TICK_INTERVAL};
 use crate::node::redis::hosts::{HostFailure, combine_failures};
 use crate::node::redis::url::cluster::ClusterUrl;
 
-/// How long the other hosts may take to tell the slots, after one host has rejected the client for
-/// good.
+/// How long the other hosts may take to report the slots, once one host has rejected the client
+/// permanently.
 const OTHER_HOSTS_TIMEOUT: Duration = Duration::from_secs(1);
 
 const FOREIGN_HOST_MESSAGE: &str =
@@ -37,14 +37,14 @@ const FOREIGN_HOST_MESSAGE: &str =
 pub(in crate::node::redis) struct Cluster {
     url: ClusterUrl,
     identity: Mutex<Arc<ClusterIdentity>>,
-    /// Belongs to the cluster that the client has used or looked for last.
+    /// The check of the URL's hosts against the cluster that the client most recently used or
+    /// looked for.
     host_check: Mutex<Option<HostCheck>>,
     pub(super) warnings: Arc<Warnings>,
 }
 
-/// The first response of a cluster.
+/// The first server of a cluster that responded, and the slot map that it reported.
 pub(super) struct EntryPoint {
-    /// The server that has responded.
     pub(super) home: Arc<Host>,
     pub(super) slots: SlotMap,
 }
@@ -87,7 +87,8 @@ impl Cluster {
         if let Some(entry) = find_known_server(&hosts).await {
             return Ok((hosts, entry));
         }
-        // The former connections keep the former identity, so they never mix the two clusters.
+        // Start over with an empty identity. The old connections keep the old one, so they never
+        // mix the two clusters.
         let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
         self.check_hosts_against(hosts.identity(), dialer);
@@ -95,7 +96,8 @@ impl Cluster {
         Ok((hosts, entry))
     }
 
-    /// Warns from now on if a host of the URL does not belong to the cluster with this `identity`.
+    /// Starts a background check that warns if a host in the URL does not belong to the cluster
+    /// with this `identity`.
     fn check_hosts_against(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
         let mut check = self.host_check.lock();
         if !check.as_ref().is_some_and(|check| check.is_for(&identity)) {

@@ -1,5 +1,5 @@
-//! The connection to one server of a cluster. It is opened at its first use, and again after it has
-//! ended. It is usable only if the server belongs to the client's cluster.
+//! The connection to one server of a cluster. It opens on first use, and reopens if it has closed.
+//! It is only usable if the server belongs to the client's cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,14 +19,14 @@ use crate::node::redis::dial::{Dialer, OpenConnection};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::{cluster, errors, session};
 
-/// The least time between two attempts to connect.
+/// The minimum time between two attempts to connect.
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What a cluster means by the port 0.
+/// The error for a server that the cluster announces with port 0.
 const NO_ADDRESS_MESSAGE: &str = "the cluster has dropped this server's address, because another server \
     responds there";
 
-/// `None` while the client connects.
+/// The result of an attempt to connect. `None` while the attempt is in progress.
 type AttemptResult = Option<Result<MultiplexedConnection, NodeError>>;
 
 pub(super) struct Host {
@@ -42,7 +42,7 @@ struct Connector {
     identity: Arc<ClusterIdentity>,
 }
 
-/// One attempt to connect. It goes on when its callers give up.
+/// One attempt to connect. It keeps running even if its callers stop waiting.
 struct ConnectAttempt {
     started_at: Instant,
     state: watch::Receiver<AttemptResult>,
@@ -74,7 +74,7 @@ impl Host {
         self.connector.address()
     }
 
-    /// Waits for the outcome of the present attempt to connect.
+    /// Waits for the result of the current attempt to connect.
     pub(super) async fn connection(&self) -> Result<MultiplexedConnection, NodeError> {
         let result = self.connection_within(Duration::MAX).await;
         result.unwrap_or_else(|| {
@@ -86,7 +86,8 @@ impl Host {
         })
     }
 
-    /// The same, but returns `None` if the attempt is still open `limit` after its start.
+    /// Like [`connection`](Self::connection), but returns `None` if the attempt has not finished
+    /// within `limit` of its start.
     pub(super) async fn connection_within(&self, limit: Duration) -> AttemptResult {
         let (started_at, mut state) = self.current_attempt();
         if let ended @ Some(_) = &*state.borrow() {
@@ -116,8 +117,8 @@ impl Host {
         (attempt.started_at, attempt.state.clone())
     }
 
-    /// Asks the server for the slots of its cluster. If that is another cluster or none, fails and
-    /// closes the connection.
+    /// Asks the server for its cluster's slot map. If the server belongs to another cluster or to
+    /// none, fails and closes the connection.
     pub(super) async fn fetch_slots(&self) -> Result<SlotMap, NodeError> {
         let response = self
             .connector
@@ -151,7 +152,8 @@ impl Connector {
                 ..
             }) => {
                 state.send_replace(Some(Ok(connection)));
-                // Without a driver of ours, only a failed call shows the end.
+                // If the redis crate owns the I/O task, there is nothing to wait for, and only a
+                // failed call reveals that the connection has closed.
                 if driver.join_next().await.is_none() {
                     return;
                 }
@@ -176,7 +178,7 @@ impl Connector {
             .await;
         let mut link =
             connected.map_err(|error| errors::cluster_connect_error(&error, &self.info))?;
-        // NOTE: no call may use the connection before this check. The address may have passed to
+        // NOTE: no call may use the connection before this check. The address may now belong to
         // another cluster, or the host may be frozen although it accepts connections.
         self.verify_slots(&self.query_slots(&mut link.connection).await?)?;
         Ok(link)

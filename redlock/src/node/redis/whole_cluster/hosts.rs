@@ -21,7 +21,7 @@ pub(super) struct Hosts {
 }
 
 impl Hosts {
-    /// Returns hosts that accept only servers of the cluster with this `identity`.
+    /// Creates a set of hosts that only connect to servers of the cluster with this `identity`.
     pub(super) fn new(
         seeds: &[ConnectionInfo],
         dialer: Arc<Dialer>,

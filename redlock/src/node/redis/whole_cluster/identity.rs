@@ -15,7 +15,8 @@ use crate::node::redis::hosts::Address;
 const FOREIGN_SERVER_MESSAGE: &str = "the server lists none of the primaries that this client knows, so its \
     address may now belong to another cluster";
 
-/// The servers of one cluster, by the last answer that has passed. The first answer always passes.
+/// The servers of one cluster, according to the last `CLUSTER SLOTS` answer that passed the check.
+/// The first answer always passes.
 #[derive(Default)]
 pub(super) struct ClusterIdentity {
     known: Mutex<KnownServers>,
@@ -68,7 +69,7 @@ impl ClusterIdentity {
         self.known.lock().members.clone()
     }
 
-    /// When an answer last passed.
+    /// Returns when an answer last passed the check.
     pub(super) fn seen_at(&self) -> Option<Moment> {
         self.known.lock().seen_at
     }

@@ -1,4 +1,4 @@
-//! Which server has which slot, by `CLUSTER SLOTS`.
+//! The map from hash slots to servers, as reported by `CLUSTER SLOTS`.
 
 use std::collections::HashSet;
 
@@ -16,12 +16,12 @@ pub(super) const NO_HOST_NAME_MESSAGE: &str = "a primary announces no host name;
 pub(super) struct SlotMap {
     /// Primaries and replicas.
     members: Vec<Address>,
-    /// For each slot, the place of its primary in `members`.
+    /// For each slot, the index of its primary in `members`.
     owners: Vec<Option<usize>>,
     ids: NodeIds,
 }
 
-/// The node ids of a cluster's servers. Some proxies tell none.
+/// The node ids of a cluster's servers. Some proxies do not report any.
 #[derive(Default)]
 pub(super) struct NodeIds {
     pub(super) primaries: HashSet<String>,
@@ -29,8 +29,8 @@ pub(super) struct NodeIds {
 }
 
 impl SlotMap {
-    /// Reads the `response` of the server at `sender`. Fails if it has the address of no primary,
-    /// as after `CLUSTER RESET`.
+    /// Parses the `response` of the server at `sender`. Fails if it contains no primary's address,
+    /// as happens after `CLUSTER RESET`.
     pub(super) fn parse(response: &Value, sender: &Address) -> Result<Self, NodeError> {
         let detail = match Self::parse_ranges(response, sender) {
             Some(slots) if slots.owners.iter().any(Option::is_some) => return Ok(slots),
@@ -98,7 +98,7 @@ impl SlotMap {
         self.owners[usize::from(slot)] = Some(self.find_or_add_member(primary));
     }
 
-    /// Returns the place of `address` among the members, and adds it if it is new.
+    /// Returns the index of `address` among the members, and adds it if it is new.
     fn find_or_add_member(&mut self, address: Address) -> usize {
         let known = self.members.iter().position(|member| *member == address);
         known.unwrap_or_else(|| {
@@ -122,8 +122,8 @@ fn parse_id(description: &Value) -> Option<String> {
     (!id.is_empty()).then_some(id)
 }
 
-/// Returns the address that `sender` means by `host` and `port`. Without a host it means its own,
-/// and `?` is an unknown one.
+/// Returns the address that `sender` means by `host` and `port`. An empty or unspecified host means
+/// the sender's own, and `?` means that the host is unknown.
 pub(super) fn announced_address(host: &str, port: u16, sender: &Address) -> Option<Address> {
     let host = match host.trim_matches(['[', ']']) {
         "?" => return None,

@@ -1,5 +1,5 @@
-//! Tells people that a client has moved to another cluster, or that it stays with its cluster
-//! although its URL leads to another one.
+//! Warns when a client has moved to another cluster, or stays with its cluster although its URL
+//! leads to another one.
 
 use std::sync::Arc;
 
@@ -35,14 +35,15 @@ impl Warnings {
             .any(|warning| warning.kind == WarningKind::ForeignHost)
     }
 
-    /// Notes that the client has moved to the cluster of its URL. The warning stays.
+    /// Records that the client has moved to the cluster that its URL leads to. This warning is
+    /// never cleared.
     pub(super) fn record_move(&self) {
         *self.current.lock() = [Warning::new(WarningKind::SecondHolder, MOVED_WARNING)].into();
         self.log(MOVED_WARNING.to_owned());
     }
 
-    /// Notes which `host` of the URL belongs to another cluster, or that none does. The warning is
-    /// logged when it begins.
+    /// Records which `host` in the URL belongs to another cluster, or that none does. The warning
+    /// is logged when it first appears.
     pub(super) fn set_foreign_host(&self, host: Option<&Address>) {
         if self.has_foreign_host() == host.is_some() {
             return;

@@ -20,18 +20,20 @@ use crate::node::redis::whole_cluster::host::Host;
 use crate::node::redis::whole_cluster::hosts::Hosts;
 use crate::node::redis::whole_cluster::identity::{self, ClusterIdentity};
 
-/// How long after an answer from another cluster the hosts are checked. A former primary that has
-/// just woken up or restarted looks like another cluster until it hears of the failover.
+/// How long to wait after an answer from another cluster before checking the hosts. A former
+/// primary that has just woken up or restarted looks like another cluster until it learns of the
+/// failover.
 const CHECK_DELAY: Duration = Duration::from_secs(1);
 /// How often the check is repeated until all hosts pass.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a check waits for a host that is silent, if no other host belongs to another cluster.
 const HOST_TIMEOUT: Duration = Duration::from_secs(4);
-/// A client that has not moved within this time counts as staying. A move takes about a second.
+/// How long to wait before concluding that the client is staying with its cluster. Moving to
+/// another cluster takes about a second.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The task that checks the hosts of the URL whenever a server has failed the check of one
-/// identity. It ends when this value is dropped.
+/// A task that checks the URL's hosts whenever a server turns out not to match `identity`. It ends
+/// when this value is dropped.
 pub(super) struct HostCheck {
     identity: Arc<ClusterIdentity>,
     task: Option<AbortHandle>,

@@ -20,7 +20,7 @@
 //! | if a call | its requests |
 //! |---|---|
 //! | finds no script, or is rejected for one of its keys | are sent again by the [replay], with the requests of all later calls |
-//! | is rejected for now, as with `BUSY` | fail. A release is [postponed], and sent again |
+//! | is rejected for now, as with `BUSY` | fail. A release is postponed, and sent again |
 //! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired |
 //! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
 //!
@@ -46,7 +46,6 @@ mod exchange;
 mod inbox;
 mod lanes;
 mod pending;
-mod postponed;
 mod progress;
 mod replay;
 mod spares;

@@ -291,7 +291,10 @@ impl Eligibility {
             .is_after_promotion()
             .then(|| match &self.following {
                 Some(following) if !following.has_moved => {
-                    format!("{TOOK_OVER_MESSAGE}; starting or resetting most Sentinels has the same effect")
+                    format!(
+                        "{TOOK_OVER_MESSAGE}; starting or resetting most Sentinels has the same \
+                         effect"
+                    )
                 }
                 _ => TOOK_OVER_MESSAGE.to_owned(),
             });

@@ -10,8 +10,8 @@ const MAX_CLOCK_DIFFERENCE_MS: u64 = 1_000;
 const MEMORY_WARNING_PERCENT: u64 = 80;
 
 /// The warning for a node whose URL ends in `#insecure`.
-pub(crate) const UNVERIFIED: &str = "the node's certificate is not checked (#insecure), so any server on the network path can \
-     impersonate the node";
+pub(crate) const UNVERIFIED: &str = "the node's certificate is not checked (#insecure), so any \
+    server on the network path can impersonate the node";
 
 /// The warning for a node that is a whole cluster.
 pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO, so \

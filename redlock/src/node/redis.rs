@@ -5,7 +5,6 @@ mod cluster;
 mod dial;
 mod dialect;
 mod errors;
-mod floor;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod grace_period;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
@@ -22,8 +21,6 @@ mod socket;
 mod threads;
 #[cfg(feature = "tls-no-provider")]
 mod tls;
-#[cfg(feature = "tls-no-provider")]
-mod tls_files;
 mod url;
 #[cfg(feature = "cluster")]
 mod whole_cluster;
@@ -43,7 +40,7 @@ pub use self::script::script;
 use self::session::RedisSession;
 use self::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
-pub use self::tls_files::TlsFiles;
+pub use self::tls::TlsFiles;
 use self::url::UrlKind;
 pub use self::url::{has_tls, mask_urls, split_urls};
 use crate::clock::Clock;
@@ -170,7 +167,7 @@ impl RedisNode {
             }
             #[cfg(feature = "cluster")]
             UrlKind::Cluster => {
-                let url = url::cluster::ClusterUrl::parse(url)?;
+                let url = url::ClusterUrl::parse(url)?;
                 let name = url.name.clone();
                 let cluster = Arc::new(whole_cluster::Cluster::new(url));
                 let shared = Arc::clone(&cluster);

@@ -5,16 +5,16 @@ mod overlap;
 mod responses;
 mod sentinels;
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout};
 
+use self::sentinels::wait_until_replaced;
 use super::attempts::CONNECT_TIMEOUT;
 use super::calls::{InFlightCall, InFlightCalls};
 use super::inbox::Inbox;
 use super::lanes::{Lane, Lanes};
-use super::postponed::Postponed;
 use super::replay::Replay;
 use super::{Call, Notice, Pending, Session, SharedState};
 use crate::error::{Cause, NodeError};
@@ -30,6 +30,8 @@ const INFO_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest time between two `INFO` requests. They are sent sooner at the end of the restart
 /// guard, because the node needs one more `INFO` before it can vote.
 const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
+/// How long to wait before resending a release that the node has rejected.
+const RELEASE_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The state of one open connection.
 pub(super) struct Exchange<'a, S: Session> {
@@ -51,7 +53,7 @@ pub(super) struct Exchange<'a, S: Session> {
     /// role.
     next_info: Instant,
     replay: Replay,
-    postponed: Postponed,
+    postponed: PostponedReleases,
     /// When a rejected call last made this connection check the floor's keys again. `None` if it
     /// has never used them, or no call was rejected.
     floor_rechecked_at: Option<Instant>,
@@ -81,7 +83,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             round_trip: None,
             next_info: now + time_until_info(state),
             replay: Replay::default(),
-            postponed: Postponed::new(),
+            postponed: PostponedReleases::new(),
             floor_rechecked_at: None,
             early_calls: 0,
         }
@@ -113,13 +115,15 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                     let (call, response) = confirmed.inspect_err(|_| self.session.discard_undelivered())?;
                     self.handle_response(call, response)?;
                 }
-                error = sentinels::wait_until_replaced(&mut self.primary), if self.primary.is_some() => {
+                error = wait_until_replaced(&mut self.primary), if self.primary.is_some() => {
                     self.session.discard_undelivered();
                     return Err(error);
                 }
                 notice = self.session.next_notice() => self.notify_subscribers(&notice?),
                 () = &mut check => check.as_mut().reset(self.run_periodic_checks()?),
-                releases = self.postponed.wait_until_due(), if !self.postponed.is_empty() => self.inbox.retry(releases),
+                releases = self.postponed.wait_until_due(), if !self.postponed.is_empty() => {
+                    self.inbox.retry(releases);
+                }
                 () = self.state.resubscribe.notified() => self.sync_subscriptions(),
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
                     self.early_calls = 0;
@@ -357,6 +361,46 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         subscribers
             .iter()
             .for_each(|subscriber| subscriber(notice.value.as_deref()));
+    }
+}
+
+/// The releases that the node has rejected, oldest first. They are sent again after a pause, until
+/// their keys have expired. The connection stays open meanwhile, because the node may apply other
+/// requests.
+struct PostponedReleases {
+    releases: Vec<Pending>,
+    pause: Pin<Box<Sleep>>,
+}
+
+impl PostponedReleases {
+    fn new() -> Self {
+        Self {
+            releases: Vec::new(),
+            pause: Box::pin(sleep(RELEASE_RETRY_DELAY)),
+        }
+    }
+
+    fn add(&mut self, release: Pending) {
+        if self.releases.is_empty() {
+            self.pause
+                .as_mut()
+                .reset(Instant::now() + RELEASE_RETRY_DELAY);
+        }
+        self.releases.push(release);
+    }
+
+    fn is_empty(&self) -> bool {
+        self.releases.is_empty()
+    }
+
+    /// Waits for the end of the pause, and returns all releases. Cancel-safe.
+    async fn wait_until_due(&mut self) -> Vec<Pending> {
+        self.pause.as_mut().await;
+        std::mem::take(&mut self.releases)
+    }
+
+    fn into_requests(self) -> Vec<Pending> {
+        self.releases
     }
 }
 

@@ -65,7 +65,9 @@ impl<S: Session + 'static> Spares<S> {
         while self.ready.is_none() {
             tokio::select! {
                 biased;
-                Some(ended) = self.attempts.join_next() => self.accept_if_still_stalled(ended.ok().flatten()),
+                Some(ended) = self.attempts.join_next() => {
+                    self.accept_if_still_stalled(ended.ok().flatten());
+                }
                 request = self.state.stall.next_spare_request() => self.start_if_due(request),
             }
         }

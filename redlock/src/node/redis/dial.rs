@@ -163,7 +163,7 @@ impl Dialer {
             ConnectionAddr::TcpTls { host, port, .. } => {
                 self.tls.reload(&self.threads).await;
                 let Some(connector) = self.tls.connector(info.addr())? else {
-                    tls::provider::install_provider()?;
+                    tls::install_provider()?;
                     progress.start_step(Step::Delegated);
                     return self.connect_via_redis_crate(info, config).await;
                 };

@@ -188,14 +188,14 @@ fn server_error(cause: Cause, text: String) -> NodeError {
     NodeError::new(cause, text).with_kind(kind)
 }
 
-const NEW_CERTIFICATE_ADVICE: &str = "the server needs a certificate that carries its name and is not \
-    a CA certificate: `openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
+const NEW_CERTIFICATE_ADVICE: &str = "the server needs a certificate that carries its name and is \
+    not a CA certificate: `openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
     -subj /CN=HOST -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST` (or \
     IP:ADDRESS); `#insecure` at the end of the URL skips the check";
 const TRUST_CA_ADVICE: &str = "pass the server's CA certificate in SSL_CERT_FILE, or with --cacert \
     (`RedisNode::open_with_tls`); `#insecure` at the end of the URL skips the check";
-const CLIENT_CERTIFICATE_ADVICE: &str = "the server requires a client certificate that it trusts; pass --cert and \
-    --key (`RedisNode::open_with_tls`)";
+const CLIENT_CERTIFICATE_ADVICE: &str = "the server requires a client certificate that it trusts; \
+    pass --cert and --key (`RedisNode::open_with_tls`)";
 const PLAIN_URL_ADVICE: &str = "if the port has no TLS, write redis://";
 const TLS_URL_ADVICE: &str = "if the port expects TLS, write rediss://";
 
@@ -265,8 +265,8 @@ pub(super) fn with_connect_advice(
 const NOT_A_CLUSTER_TEXTS: [&str; 2] = ["cluster support disabled", "unknown command"];
 
 #[cfg(feature = "cluster")]
-const ANNOUNCE_NAMES_ADVICE: &str = "if the certificates have host names, use those names in the URL, \
-    and make each server announce its name: set cluster-announce-hostname, and \
+const ANNOUNCE_NAMES_ADVICE: &str = "if the certificates have host names, use those names in the \
+    URL, and make each server announce its name: set cluster-announce-hostname, and \
     cluster-preferred-endpoint-type hostname";
 
 #[cfg(feature = "cluster")]

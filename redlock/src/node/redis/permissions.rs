@@ -1,4 +1,4 @@
-//! Finds the commands of the script that the user may not run.
+//! Finds out what a connection may use: the commands of the script, and the keys of the floor.
 //!
 //! Each command is tried separately, because older servers do not say which command they rejected
 //! inside a script. Also, a missing `PEXPIRE` or `DEL` would otherwise only show up once a lock is
@@ -7,8 +7,10 @@
 use futures_util::future::join_all;
 use redis::{Cmd, Value};
 
+use super::call;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
+use crate::node::floor::LongCounters;
 
 /// A key that never exists, because no lock name has it as its counter.
 const PROBE_KEY: &str = "redlock:fence:";
@@ -52,5 +54,28 @@ pub(super) fn check_commands(
         let unknown = lacking(FailureKind::UnknownCommand).join(", ");
         let detail = format!("the server lacks the command {unknown}");
         (!unknown.is_empty()).then(|| NodeError::unsent(Cause::Protocol, detail).into_lasting())
+    }
+}
+
+/// Probes the keys of the [floor](crate::node::floor) with `send`. Returns why the connection
+/// cannot use them, or `None` if it can.
+///
+/// A client that cannot see the floor has to rely on its own clock, so the floor stays in use after
+/// a temporary failure such as `BUSY`.
+pub(super) fn check_floor_keys(
+    send: &dyn Fn(Cmd) -> Call<Value>,
+) -> impl Future<Output = Option<LongCounters>> + Send + use<> {
+    let trying = send(call::floor_probe());
+    async move {
+        let Err(CallError::Rejected(error)) = trying.await else {
+            return None;
+        };
+        match (error.cause(), error.kind()) {
+            (Cause::NotReady | Cause::Replica, _) => None,
+            // The user may not run the script at all, which tells us nothing about the keys.
+            (_, FailureKind::ForbiddenCommand | FailureKind::UnknownCommand) => None,
+            (_, FailureKind::WrongSlots) => Some(LongCounters::Slots),
+            _ => Some(LongCounters::Forbidden),
+        }
     }
 }

@@ -18,7 +18,7 @@ use super::call::{FloorMode, NoticeMode};
 use super::dial::{Dialer, OpenConnection};
 use super::dialect::{Dialect, ProtocolNegotiator};
 use super::socket::ResetFlag;
-use super::{call, errors, floor, permissions, reply, script, wrong_server};
+use super::{call, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::primary::Primary;
@@ -411,7 +411,7 @@ impl RedisSession {
         let asking = self.send_info(max_ttl);
         let checking = permissions::check_commands(&*self.send);
         let trying = OptionFuture::from(self.probe_notices());
-        let checking_floor = floor::check_floor_keys(&*self.send);
+        let checking_floor = permissions::check_floor_keys(&*self.send);
         let (loaded, info, missing_permission, publishes, without_floor) =
             join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;

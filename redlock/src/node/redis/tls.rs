@@ -1,14 +1,13 @@
 //! The TLS settings of a node: which certificates it trusts, and which client certificate it
 //! presents.
 
-pub(super) mod provider;
-
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use parking_lot::Mutex;
-use redis::{ClientTlsConfig, ConnectionAddr, RedisResult, TlsCertificates};
+use redis::{ClientTlsConfig, ConnectionAddr, ErrorKind, RedisResult, TlsCertificates};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
@@ -18,11 +17,13 @@ use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme
 use tokio_rustls::TlsConnector;
 
 use super::threads::BlockingThreads;
-use super::tls_files::TlsFiles;
 use super::url;
 use crate::background;
 use crate::error::ConfigError;
 use crate::node::UNVERIFIED;
+
+const NO_PROVIDER_MESSAGE: &str = "rustls has no crypto provider; call `install_default()` on \
+    your provider first, or enable the feature `tls` of the crate `redlock`";
 
 /// The system's CA certificates, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. They are only read
 /// once, because that takes milliseconds.
@@ -117,7 +118,7 @@ impl TlsSettings {
         else {
             return Ok(None);
         };
-        let provider = provider::crypto_provider()?;
+        let provider = crypto_provider()?;
         self.warn_if_unverified(address);
         if tls_params.is_some() {
             return Ok(None);
@@ -147,6 +148,84 @@ impl TlsSettings {
     }
 }
 
+/// The files that the parts of [`TlsCertificates`] were read from. They may be renewed while the
+/// node is in use.
+#[derive(Clone, Debug, Default)]
+pub struct TlsFiles {
+    /// The authorities to trust.
+    pub cacert: Option<PathBuf>,
+    /// The client certificate.
+    pub cert: Option<PathBuf>,
+    /// The private key of the client certificate.
+    pub key: Option<PathBuf>,
+}
+
+impl TlsFiles {
+    fn is_empty(&self) -> bool {
+        self.cacert.is_none() && self.cert.is_none() && self.key.is_none()
+    }
+
+    /// Returns the current contents of the files. If a file cannot be read, its contents are taken
+    /// from `last`.
+    fn read(&self, last: &TlsCertificates) -> TlsCertificates {
+        let client = last.client_tls.as_ref().map(|last| ClientTlsConfig {
+            client_cert: read_or(self.cert.as_deref(), &last.client_cert),
+            client_key: read_or(self.key.as_deref(), &last.client_key),
+        });
+        let root = last.root_cert.as_deref();
+        TlsCertificates {
+            client_tls: client,
+            root_cert: root.map(|last| read_or(self.cacert.as_deref(), last)),
+        }
+    }
+}
+
+fn read_or(path: Option<&Path>, last: &[u8]) -> Vec<u8> {
+    // Read only regular files again. A pipe can be read only once, and opening it again may block.
+    let file = path.filter(|path| path.is_file());
+    let content = file.and_then(|path| std::fs::read(path).ok());
+    content.unwrap_or_else(|| last.to_vec())
+}
+
+/// Returns the rustls crypto provider for a connection that this crate opens. The process-wide
+/// provider always comes first.
+fn crypto_provider() -> RedisResult<Arc<CryptoProvider>> {
+    let installed = CryptoProvider::get_default().cloned();
+    let missing = || (ErrorKind::InvalidClientConfig, NO_PROVIDER_MESSAGE).into();
+    installed.or_else(fallback_provider).ok_or_else(missing)
+}
+
+/// Installs a process-wide provider, unless there already is one. Only connections that the redis
+/// crate opens need this. That crate would otherwise make rustls install a provider itself, which
+/// panics if several are compiled in.
+pub(super) fn install_provider() -> RedisResult<()> {
+    // Ignore the error, which only means that the process has a provider already.
+    let _ = Arc::unwrap_or_clone(crypto_provider()?).install_default();
+    Ok(())
+}
+
+/// Returns the ring provider without installing it, so that the application can still install its
+/// own.
+#[cfg(feature = "tls")]
+#[allow(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but builds quickly"
+)]
+fn fallback_provider() -> Option<Arc<CryptoProvider>> {
+    Some(Arc::new(rustls::crypto::ring::default_provider()))
+}
+
+/// Lets rustls install the provider that its crate features select, as every other user of rustls
+/// does. Returns `None` if the features select no provider, or several.
+#[cfg(not(feature = "tls"))]
+fn fallback_provider() -> Option<Arc<CryptoProvider>> {
+    static TRIED: std::sync::Once = std::sync::Once::new();
+    // Catch the panic by which rustls reports that it has no provider. It would otherwise end the
+    // node's connection task.
+    TRIED.call_once(|| drop(std::panic::catch_unwind(rustls::ClientConfig::builder)));
+    CryptoProvider::get_default().cloned()
+}
+
 /// Returns the name that the certificate of `host` must have.
 pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     ServerName::try_from(host.to_owned()).map_err(io::Error::other)
@@ -171,8 +250,7 @@ fn parse_identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError>
             "expected a PEM private key without a password",
         )
     })?;
-    let provider = provider::crypto_provider()
-        .map_err(|_| invalid_pem(PemPart::Key, provider::NO_PROVIDER_MESSAGE))?;
+    let provider = crypto_provider().map_err(|_| invalid_pem(PemPart::Key, NO_PROVIDER_MESSAGE))?;
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => invalid_pem(
             PemPart::Key,

@@ -1,7 +1,5 @@
 //! Parses node URLs, and derives node names that contain no secrets.
 
-#[cfg(feature = "cluster")]
-pub(super) mod cluster;
 mod parameters;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod parts;
@@ -21,11 +19,11 @@ const EXPECTED_FORM: &str = "expected redis://[user:password@]host[:port][/db]";
 const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
 const SENTINEL_FORM: &str =
     "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
-const ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` \
-     as %25";
+const ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as \
+    %23, `@` as %40 and `%` as %25";
 const ONLY_INSECURE_MESSAGE: &str = "only `#insecure` may follow the address";
-const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; only \
-    redis+cluster:// and redis+sentinel:// take several hosts";
+const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; \
+    only redis+cluster:// and redis+sentinel:// take several hosts";
 
 /// What a URL leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +52,39 @@ pub(super) struct ServerUrl {
     pub(super) info: ConnectionInfo,
     /// A warning that lists the ignored parameters, if there are any.
     pub(super) warning: Option<String>,
+}
+
+/// A parsed `redis+cluster://` URL, which lists some of the cluster's servers.
+#[cfg(feature = "cluster")]
+pub(super) struct ClusterUrl {
+    /// The URL without its login.
+    pub(super) name: String,
+    /// The hosts in the URL. There is at least one, and all have the same login and TLS mode.
+    pub(super) seeds: Vec<ConnectionInfo>,
+}
+
+#[cfg(feature = "cluster")]
+impl ClusterUrl {
+    const DEFAULT_PORT: u16 = 6379;
+
+    pub(super) fn parse(url: &str) -> Result<Self, ConfigError> {
+        Self::parse_parts(url)
+            .map_err(|reason| invalid_url(url, format!("{reason}; expected {CLUSTER_FORM}")))
+    }
+
+    fn parse_parts(url: &str) -> Result<Self, String> {
+        let parts = parts::UrlParts::of(url, Self::DEFAULT_PORT)?;
+        if !matches!(parts.path, "" | "0") {
+            return Err("the URL has a path, but a cluster has only database 0".to_owned());
+        }
+        if !parts.query.is_empty() {
+            return Err("the URL has a parameter, but a cluster takes none".to_owned());
+        }
+        Ok(Self {
+            name: parts.name(),
+            seeds: parts.servers()?,
+        })
+    }
 }
 
 /// Parses the URL of one server. Errors show no part of its password.

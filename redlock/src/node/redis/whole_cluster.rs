@@ -47,8 +47,8 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// new replica before that replica takes over, and must forget a server that has left.
 const ID_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
-const ANNOUNCE_ADVICE: &str = "if the server works, the cluster may announce an address that clients cannot \
-    reach (cluster-announce-ip, cluster-announce-port)";
+const ANNOUNCE_ADVICE: &str = "if the server works, the cluster may announce an address that \
+    clients cannot reach (cluster-announce-ip, cluster-announce-port)";
 
 /// The connections to a cluster.
 struct Router {

@@ -10,12 +10,13 @@ use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
 use crate::node::{Warning, WarningKind};
 
-const NO_DETAILS_WARNING: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a \
-    new process cannot detect a recent failover, and a lock can end up with two holders";
+const NO_DETAILS_WARNING: &str = "the Sentinels' user may not run SENTINEL MASTER \
+    (+sentinel|master), so a new process cannot detect a recent failover, and a lock can end up \
+    with two holders";
 const TWO_SENTINELS_WARNING: &str =
     "the URL has two Sentinels, so one failed Sentinel leaves no majority; use three";
-const SHORT_RESTART_GUARD_WARNING: &str = "the restart guard is off or shorter than its default, so a failover can give a lock two \
-     holders";
+const SHORT_RESTART_GUARD_WARNING: &str = "the restart guard is off or shorter than its default, \
+    so a failover can give a lock two holders";
 
 /// What, if anything, justifies counting the primary's responses.
 #[derive(Clone, Copy, PartialEq, Eq)]

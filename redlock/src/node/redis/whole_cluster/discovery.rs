@@ -24,7 +24,7 @@ use crate::node::connection::Progress;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::grace_period::{GracePeriod, TICK_INTERVAL};
 use crate::node::redis::hosts::{HostFailure, combine_failures};
-use crate::node::redis::url::cluster::ClusterUrl;
+use crate::node::redis::url::ClusterUrl;
 
 /// How long the other hosts may take to report the slots, once one host has rejected the client
 /// permanently.

@@ -23,8 +23,8 @@ use crate::node::redis::{cluster, errors, session};
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The error for a server that the cluster announces with port 0.
-const NO_ADDRESS_MESSAGE: &str = "the cluster has dropped this server's address, because another server \
-    responds there";
+const NO_ADDRESS_MESSAGE: &str = "the cluster has dropped this server's address, because another \
+    server responds there";
 
 /// The result of an attempt to connect. `None` while the attempt is in progress.
 type AttemptResult = Option<Result<MultiplexedConnection, NodeError>>;

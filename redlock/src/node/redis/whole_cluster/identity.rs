@@ -12,8 +12,8 @@ use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::redis::hosts::Address;
 
-const FOREIGN_SERVER_MESSAGE: &str = "the server lists none of the primaries that this client knows, so its \
-    address may now belong to another cluster";
+const FOREIGN_SERVER_MESSAGE: &str = "the server lists none of the primaries that this client \
+    knows, so its address may now belong to another cluster";
 
 /// The servers of one cluster, according to the last `CLUSTER SLOTS` answer that passed the check.
 /// The first answer always passes.

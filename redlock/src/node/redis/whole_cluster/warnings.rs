@@ -9,8 +9,8 @@ use crate::background;
 use crate::node::redis::hosts::Address;
 use crate::node::{Warning, WarningKind};
 
-const MOVED_WARNING: &str = "the known servers of the cluster were gone, and the URL leads to another \
-    cluster, so locks now go to that cluster, which does not know the old cluster's locks";
+const MOVED_WARNING: &str = "the known servers of the cluster were gone, and the URL leads to \
+    another cluster, so locks now go to that cluster, which does not know the old cluster's locks";
 
 /// The warnings of one node.
 pub(super) struct Warnings {

@@ -41,6 +41,9 @@ pub(crate) async fn lesson(url: &str) -> anyhow::Result<()> {
     both.release().await?;
 
     let is_released = redlock.close(Duration::from_secs(5)).await;
-    anyhow::ensure!(is_released, "some locks stay until their ttl is over");
+    anyhow::ensure!(
+        is_released,
+        "some locks were not released, and remain until they expire"
+    );
     Ok(())
 }

@@ -40,7 +40,7 @@ async fn main() -> anyhow::Result<()> {
         older,
         price,
     } = lesson(url).await?;
-    println!("newer write taken: {newer}, older write taken: {older}; the price is {price}");
+    println!("newer write accepted: {newer}, older write accepted: {older}; the price is {price}");
     Ok(())
 }
 
@@ -56,7 +56,7 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
         None => {
             let started = SqlServer::start()
                 .await
-                .context("cannot start a server; set DATABASE_URL")?;
+                .context("failed to start a database server; set DATABASE_URL")?;
             server.insert(started).url("test")
         }
     };
@@ -93,10 +93,10 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
 
     let older = prices.write(read + 1, first.fence()).await?;
     println!(
-        "token {} wakes and writes {}: {}",
+        "the holder of token {} wakes up and writes {}: {}",
         first.fence(),
         read + 1,
-        if older { "taken" } else { "refused" }
+        if older { "accepted" } else { "rejected" }
     );
 
     let shown = Shown {

@@ -32,7 +32,7 @@ pub(crate) struct Shown {
 async fn main() -> anyhow::Result<()> {
     let Shown { took, lost, steps } = lesson().await?;
     println!(
-        "the first job ended after {took:?}, the second was dropped after {steps} steps: {lost}"
+        "the first job ended after {took:?}, the second was cancelled after {steps} steps: {lost}"
     );
     Ok(())
 }
@@ -65,7 +65,7 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
     let mut steps = 0;
     let endless = request.run(async |_lease| {
         if !nodes.own.is_empty() {
-            println!("two of three nodes stop answering; the job does not know");
+            println!("two of three nodes stop responding; the job does not know");
         }
         for node in nodes.own.iter().take(2) {
             if let Err(error) = node.pause().await {

@@ -29,7 +29,7 @@ async fn main() -> anyhow::Result<()> {
         orders,
         other_is_free,
     } = lesson().await?;
-    println!("{orders} orders; the other article stayed free: {other_is_free}");
+    println!("{orders} orders; the other item stayed free: {other_is_free}");
     Ok(())
 }
 
@@ -37,19 +37,19 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
     let nodes = Nodes::named_or_own().await?;
     // Two lock managers, as in two processes.
     let (one, two) = (nodes.builder().build()?, nodes.builder().build()?);
-    let there = tokio::spawn(order(one.clone(), ["article:1", "article:2"]));
-    let back = tokio::spawn(order(two.clone(), ["article:2", "article:1"]));
+    let there = tokio::spawn(order(one.clone(), ["item:1", "item:2"]));
+    let back = tokio::spawn(order(two.clone(), ["item:2", "item:1"]));
     let orders = there.await?? + back.await??;
 
-    let held = one.lock("article:1").await?;
-    match two.try_lock(["article:1", "article:2"]).await {
-        Err(LockError::Contended { .. }) => println!("article:1 is taken, so neither is locked"),
+    let held = one.lock("item:1").await?;
+    match two.try_lock(["item:1", "item:2"]).await {
+        Err(LockError::Contended { .. }) => println!("item:1 is taken, so neither is locked"),
         Err(error) => return Err(error.into()),
         Ok(_) => anyhow::bail!("two holders at once"),
     }
     // This succeeds at once, because the failed attempt has released its keys.
     let other_is_free = two
-        .lock("article:2")
+        .lock("item:2")
         .wait(Duration::from_secs(5))
         .await
         .is_ok();

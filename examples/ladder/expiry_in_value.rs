@@ -100,7 +100,7 @@ pub(crate) async fn row_of_losers(world: &World) -> anyhow::Result<Row> {
 pub(crate) async fn row_of_lua_form(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "its Lua form",
-        flaw: "takes over a lock without expiry that is held",
+        flaw: "takes over a held lock that has no expiry",
         seen: world.trials(|key| takes_over(world, LuaForm, key)).await?,
         fixed_by: "SET NX PX and compare-and-delete",
         seen_then: world
@@ -153,7 +153,11 @@ async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Re
         .into_iter()
         .filter_map(|(client, value)| Some((client, value?)))
         .collect();
-    ensure!(winners.len() == 1, "{} won", winners.len());
+    ensure!(
+        winners.len() == 1,
+        "expected one winner, but {} won",
+        winners.len()
+    );
     for (mut winner, value) in winners {
         release(lock, &mut winner, &key, &value).await?;
     }

@@ -62,6 +62,6 @@ async fn main() -> anyhow::Result<ExitCode> {
     if ladder.is_as_told() {
         return Ok(ExitCode::SUCCESS);
     }
-    eprintln!("a flaw did not show every time, or showed although it was fixed");
+    eprintln!("a flaw did not appear in every trial, or appeared despite its fix");
     Ok(ExitCode::FAILURE)
 }

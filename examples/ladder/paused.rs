@@ -90,7 +90,10 @@ fn stand_still(
         // Not renewed, because a paused process sends nothing.
         let guard = redlock.lock(key).ttl(TTL).renew(false).await?;
         let mut client = world.client().await?;
-        ensure!(guard.is_valid(), "it was just acquired");
+        ensure!(
+            guard.is_valid(),
+            "the lease expired right after it was acquired"
+        );
         let _ = holds.send(());
         woken.recv()?;
         write(&mut client, store, key, "old", guard.fence()).await

@@ -143,7 +143,7 @@ async fn two_at_once(
     world.expire(&key).await?;
     let (mut second, mut third) = (world.client().await?, world.client().await?);
     let value = acquire(lock, &mut second, &key, LONG).await?;
-    ensure!(value.is_some(), "the first lock had expired");
+    ensure!(value.is_some(), "the expired lock is still held");
     first.go_on().await?;
     Ok(acquire(lock, &mut third, &key, LONG).await?.is_some())
 }

@@ -189,7 +189,7 @@ impl Checkout {
         let send = || -> Result<(u16, Value)> {
             let mut response = self.agent.post(&url).send_json(body)?;
             match response.status().as_u16() {
-                status @ 500.. => Err(format!("{url} has responded with {status}").into()),
+                status @ 500.. => Err(format!("{url} responded with {status}").into()),
                 status => Ok((status, response.body_mut().read_json()?)),
             }
         };

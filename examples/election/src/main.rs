@@ -16,7 +16,7 @@ const TTL: Duration = Duration::from_secs(2);
 async fn main() -> anyhow::Result<()> {
     let name = std::env::args()
         .nth(1)
-        .context("this candidate has no name: cargo run -p election -- ada")?;
+        .context("expected the candidate's name, as in `cargo run -p election -- ada`")?;
     let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
     // Other processes see the owner. A service uses its address, so that they can send requests to
     // it.
@@ -36,7 +36,7 @@ async fn main() -> anyhow::Result<()> {
             .await
         {
             Err(RunError::Lost(reason)) => {
-                println!("I have lost the lock, and campaign again: {reason}")
+                println!("I have lost the lock, and will campaign again: {reason}")
             }
             ended => return Ok(ended?),
         }

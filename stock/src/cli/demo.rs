@@ -65,7 +65,8 @@ impl Demo {
             ..settings
         };
         let opened = stop.run_until_cancelled(self.open(settings)).await;
-        let (service, instances) = opened.context("stopped before the sale began")??;
+        let (service, instances) =
+            opened.context("the demo was stopped before the sale started")??;
         // In a configured database, give the demo's SKUs a random prefix, so that they do not
         // collide with real records or with the records of an earlier demo. A temporary database is
         // empty, and needs no prefix.
@@ -149,7 +150,8 @@ fn database(settings: &Settings) -> anyhow::Result<(Option<Secret>, Option<TempD
     if settings.database_url.is_some() {
         return Ok((settings.database_url.clone(), None));
     }
-    let folder = TempDir::with_prefix("stock-demo-").context("no temporary folder can be made")?;
+    let folder =
+        TempDir::with_prefix("stock-demo-").context("failed to create a temporary folder")?;
     let url = format!("sqlite:{}", folder.path().join("stock.db").display());
     Ok((Some(url.into()), Some(folder)))
 }

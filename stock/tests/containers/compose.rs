@@ -444,7 +444,10 @@ async fn compose_brings_up_a_system_that_works() {
     assert_eq!(mugs["items"][0]["available_stock"], 40, "{mugs}");
 
     let demo = project.demo().await;
-    assert!(demo.contains("Protected, nothing was oversold"), "{demo}");
+    assert!(
+        demo.contains("With protection, nothing was oversold"),
+        "{demo}"
+    );
 
     assert_eq!(
         project.docker(&["exec", &containers[0], "id", "-u"]).await,

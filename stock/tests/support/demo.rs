@@ -80,7 +80,10 @@ pub(crate) fn assert_only_the_first_oversold(output: &Output) {
     assert_eq!(output.status.code(), Some(0), "{all}");
     assert_says(
         output,
-        &["Protected, nothing was oversold", "The database agrees."],
+        &[
+            "With protection, nothing was oversold",
+            "The database agrees.",
+        ],
     );
     let first = articles(output, "Unprotected").remove(0);
     let others = articles(output, "Protected");

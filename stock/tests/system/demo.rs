@@ -43,7 +43,7 @@ fn the_demo_announces_the_sale_in_a_terminal_and_fits_80_columns() {
     let path = std::env::var_os("PATH").unwrap();
     let output = script.env_clear().env("PATH", path).output().unwrap();
     assert!(output.status.success(), "{}", everything(&output));
-    assert_says(&output, &["about to begin", "paid orders"]);
+    assert_says(&output, &["about to start", "paid orders"]);
     let printed = String::from_utf8_lossy(&output.stdout).replace("\x1b[2K", "");
     for row in printed.split(['\r', '\n']) {
         assert!(row.chars().count() <= 80, "{row}");

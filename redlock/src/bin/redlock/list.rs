@@ -19,7 +19,7 @@ pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, 
         _ => Failure::usage(error.to_string()),
     })?;
     for failure in &listing.failures {
-        output.warn(&format!("a node was not scanned: {failure}"));
+        output.warn(&format!("failed to scan a node: {failure}"));
     }
     let lines = if options.nodes.json {
         vec![object(prefix, &listing).to_string()]

@@ -4,7 +4,9 @@
 //! signals.
 
 #[cfg(not(unix))]
-compile_error!("the command `redlock` works only on Unix; the library needs no feature `cli`");
+compile_error!(
+    "the `redlock` command works only on Unix; to use just the library, turn off the `cli` feature"
+);
 
 mod inspect;
 mod list;
@@ -67,7 +69,7 @@ fn execute(command: &mut Command, output: Output) -> Result<u8, Failure> {
         settings::read_max_ttl(nodes)?;
     }
     let runtime =
-        runtime().map_err(|error| Failure::system("the process cannot be set up", &error))?;
+        runtime().map_err(|error| Failure::system("failed to start the async runtime", &error))?;
     runtime.block_on(async {
         match &*command {
             Command::Run(options) => run::run(options, output).await,

@@ -292,7 +292,7 @@ pub(crate) struct NodeOptions {
         allow_hyphen_values = true
     )]
     pub(crate) key: Option<PathBuf>,
-    /// Print one JSON object per line: responses on standard output, events and errors on standard
+    /// Print one JSON object per line: results on standard output, events and errors on standard
     /// error.
     #[arg(long)]
     pub(crate) json: bool,
@@ -313,7 +313,7 @@ pub(crate) fn flags_for_ttl(ttl: Duration, max_ttl: Duration) -> String {
     }
     format!(
         "`--ttl {time} --max-ttl {time}`. All clients of these nodes need the same --max-ttl, \
-         which REDLOCK_MAX_TTL={time} sets too"
+         which you can also set with REDLOCK_MAX_TTL={time}"
     )
 }
 

@@ -89,7 +89,7 @@ pub(crate) fn print(bytes: &[u8]) -> Result<(), Failure> {
 pub(crate) fn printed(written: io::Result<()>) -> Result<(), Failure> {
     match written.and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::system("the result cannot be printed", &error))
+            Err(Failure::system("failed to print the result", &error))
         }
         _ => Ok(()),
     }
@@ -192,10 +192,10 @@ impl Failure {
     /// The key of `resource` never expires.
     pub(crate) fn data(resource: &str) -> Self {
         Self::contended(format!(
-            "the key of `{resource}` never expires. If it is the lock of another library, wait for \
-             its release: a key prefix or a forced release would end the exclusion. If it is data, \
-             keep locks apart with --key-prefix. If it is a forgotten lock, \
-             `redlock release --force --include-data` deletes it"
+            "the key of `{resource}` never expires. If it is another library's lock, wait until \
+             it is released, because a key prefix or a forced release would break mutual exclusion. \
+             If it is data, use --key-prefix to separate locks from data. If it is a forgotten \
+             lock, delete it with `redlock release --force --include-data`"
         ))
         .with("never_expires", json!(true))
     }
@@ -289,9 +289,9 @@ impl From<LockError> for Failure {
             LockError::Unavailable { nodes, .. }
                 if nodes.iter().any(|node| node.cause == Cause::WrongType) =>
             {
-                let advice = "if the key is the lock of another library, such as Redisson, wait for \
-                    its release: a key prefix would end the exclusion. If it is data, --key-prefix \
-                    keeps locks apart";
+                let advice = "if the key is another library's lock, such as Redisson's, wait \
+                    until it is released, because a key prefix would break mutual exclusion. If it \
+                    is data, use --key-prefix to separate locks from data";
                 Self::unavailable(format!("{message}; {advice}")).with_nodes(nodes)
             }
             LockError::Unavailable { nodes, .. } => Self::unavailable(message).with_nodes(nodes),

@@ -9,8 +9,8 @@ use crate::output::{self, Failure, Output};
 use crate::settings::Urls;
 use crate::status::OK;
 
-const SOME_NAMES: &str = "names outside the user's key patterns cannot be locked: give a \
-    --key-prefix that the user may use";
+const SOME_NAMES: &str = "names outside the Redis user's key patterns cannot be locked; \
+    choose a --key-prefix that the user may access";
 
 pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> Result<u8, Failure> {
     let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
@@ -58,7 +58,7 @@ fn strictness(options: &options::Preflight, preflight: &Preflight) -> Result<u8,
     }
     let warnings = preflight.joined_warnings();
     Err(Failure::unavailable(format!(
-        "a quorum of lock nodes votes, but --strict allows no warning: {warnings}"
+        "a quorum of lock nodes votes, but --strict fails on any warning: {warnings}"
     )))
 }
 

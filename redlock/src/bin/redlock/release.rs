@@ -24,8 +24,9 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
     let resource = &options.resource;
     if !options.force {
         return Err(Failure::usage(format!(
-            "`{resource}` is not released: its holder would continue without the lock until its next renewal. `redlock \
-             inspect` shows the holder; --force confirms that you take the lock from it"
+            "`{resource}` was not released, because its holder would keep working without the lock \
+             until its next renewal. Use `redlock inspect` to see the holder, and add --force to \
+             take the lock from it"
         )));
     }
     let urls = Urls::read(&options.nodes)?;
@@ -110,14 +111,14 @@ impl Release<'_> {
         require_quorum(&self.last)?;
         if self.left().contains(&true) {
             return Err(Failure::contended(format!(
-                "the holder of `{resource}` renews it faster than it can be deleted; end the holder, \
-                 or try again from a host that is nearer to the nodes"
+                "the holder of `{resource}` renews it faster than it can be deleted; stop the \
+                 holder, or retry from a host that is closer to the nodes"
             )));
         }
         let any = |deletion: Deletion| self.nodes.iter().any(|node| node.deletion == deletion);
         if any(Deletion::Changed) && !any(Deletion::Released) && self.last.value().is_some() {
             return Err(Failure::contended(format!(
-                "another client has locked `{resource}` meanwhile; its lock was not released"
+                "another client locked `{resource}` in the meantime; its lock was not released"
             )));
         }
         Ok(OK)

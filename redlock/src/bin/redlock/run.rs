@@ -44,7 +44,7 @@ const LAST_LINES: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
     let mut signals = Signals::listen()?;
-    stderr::start_thread().map_err(|error| Failure::system("a thread cannot start", &error))?;
+    stderr::start_thread().map_err(|error| Failure::system("failed to start a thread", &error))?;
     let result = lock_and_run(options, &mut signals, output).await;
     let exit = result.unwrap_or_else(|failure| Exit::Status(output.failure(&failure)));
     // Wait until standard error is written, but only briefly after a signal to end. The lock is
@@ -95,7 +95,7 @@ fn late_host(options: &Run) -> Option<String> {
     (runs_once && !options.at_least.is_zero() && wait > options.at_least).then(|| {
         format!(
             "--wait is longer than the --at-least of {}, so a host that reaches the nodes late may \
-             run the command again; make --at-least the longer time",
+             run the command again; make --at-least longer than --wait",
             flag_value(options.at_least)
         )
     })
@@ -155,7 +155,7 @@ async fn lock_and_run(
     if was_held && result.is_ok() && !redlock.are_releases_confirmed() {
         let most = output::shown(options.ttl.max(options.at_least));
         output.warn(&format!(
-            "no quorum of nodes confirmed the release; the lock ends in {most} at the latest"
+            "no quorum of nodes confirmed the release; the lock expires in {most} at the latest"
         ));
     }
     warn_of_duplicates(&redlock, output);
@@ -228,7 +228,7 @@ async fn run_job(
         Ok(watchdog) => watchdog,
         Err(error) => {
             guard.abandon();
-            return Err(Failure::system("the command cannot be watched", &error));
+            return Err(Failure::system("failed to start the watchdog", &error));
         }
     };
     let _ = timeout(FIRST_LINES.min(guard.validity() / 8), stderr::flush()).await;
@@ -282,11 +282,11 @@ async fn release(
     match guard.release().await {
         Ok(()) => {}
         Err(ReleaseError::Expired(reason)) => {
-            let what = format!("the command had ended by itself, with status {status}");
+            let what = format!("the command had already exited with status {status}");
             let failure = Failure::lost(&names.join(", "), reason, &what);
             return Err(failure.with("command_status", json!(status)));
         }
-        Err(error) => output.warn(&format!("the release failed: {error}")),
+        Err(error) => output.warn(&format!("failed to release the lock: {error}")),
     }
     Ok(())
 }

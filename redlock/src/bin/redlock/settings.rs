@@ -29,7 +29,7 @@ impl Urls {
         let (list, source) = if options.nodes.is_empty() {
             let text = variable(NODES)?.ok_or_else(|| {
                 Failure::usage(format!(
-                    "no lock nodes: set {NODES}, or give --nodes; {ALLOWED_NODES}"
+                    "no lock nodes: set {NODES}, or pass --nodes; {ALLOWED_NODES}"
                 ))
             })?;
             (vec![text], NODES)
@@ -55,7 +55,7 @@ impl Urls {
         let nodes = self.list.len();
         let text = || {
             format!(
-                "{nodes} nodes survive no more failures than {} would: use an odd number",
+                "{nodes} nodes tolerate no more failures than {} would; use an odd number of nodes",
                 nodes - 1
             )
         };
@@ -67,7 +67,7 @@ impl Urls {
         let certificates = certificates(options)?;
         if certificates.is_some() && !self.list.iter().any(|url| has_tls(url)) {
             return Err(Failure::usage(format!(
-                "{}: no URL begins with rediss://, so --cacert and --cert would have no effect",
+                "{}: no URL starts with rediss://, so --cacert and --cert would have no effect",
                 self.source
             )));
         }
@@ -152,8 +152,8 @@ impl Urls {
             ConfigError::InvalidCertificate { flag, .. } => flag,
             ConfigError::HiddenRestarts { node } => {
                 return Failure::usage(format!(
-                    "{}: restarts of the shards of `{node}` go unnoticed; give `--restart-guard off` \
-                     or set {GUARD}=off if this is acceptable",
+                    "{}: restarts of the shards of `{node}` cannot be detected; to accept that \
+                     risk, pass `--restart-guard off` or set {GUARD}=off",
                     self.source
                 ));
             }
@@ -242,6 +242,8 @@ fn variable(name: &str) -> Result<Option<String>, Failure> {
     match env::var(name) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
         Err(VarError::NotPresent) => Ok(None),
-        Err(VarError::NotUnicode(_)) => Err(Failure::usage(format!("{name}: it is not UTF-8"))),
+        Err(VarError::NotUnicode(_)) => {
+            Err(Failure::usage(format!("{name}: the value is not UTF-8")))
+        }
     }
 }

@@ -117,14 +117,15 @@ impl fmt::Display for Summary {
                 write!(f, "held by {holder} on {on} of {of} nodes")
             }
             Self::Data => f.write_str(
-                "the key never expires, so it may be the lock of another library, or data; \
-                 --include-data shows it. If it is data, --key-prefix keeps locks apart",
+                "the key never expires, so it may be another library's lock, or data; \
+                 --include-data shows its value. If it is data, use --key-prefix to separate locks \
+                 from data",
             ),
             Self::Free { slots, .. } if !slots.is_empty() => {
                 let slots: Vec<_> = slots.iter().map(ToString::to_string).collect();
                 write!(
                     f,
-                    "free, but these slots are held: {}. Each is a lock of its own, NAME:SLOT, \
+                    "free, but these slots are held: {}. Each is a separate lock named NAME:SLOT, \
                      and `redlock list NAME:` shows their owners",
                     slots.join(", ")
                 )
@@ -132,11 +133,13 @@ impl fmt::Display for Summary {
             Self::Free { values: 0, .. } => f.write_str("free"),
             Self::Free { values, .. } => write!(
                 f,
-                "free: no client holds a quorum (values on {values} nodes are being set, or left over)"
+                "free: no client holds a quorum (the keys on {values} nodes are from an attempt in \
+                 progress, or left over)"
             ),
             Self::Unknown { responded, of } => write!(
                 f,
-                "unknown: {responded} of {of} nodes responded, and they do not show who has a quorum"
+                "unknown: {responded} of {of} nodes responded, which is not enough to tell who \
+                 has a quorum"
             ),
         }
     }

@@ -26,7 +26,7 @@ pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::E
         ErrorKind::DisplayHelp => {
             let message = format!(
                 "`-h` or `--help` seems to be meant for your program, so nothing was run; {FORM}. \
-                 For the help, try `redlock run --help`\n"
+                 For help, try `redlock run --help`\n"
             );
             return clap::Error::raw(ErrorKind::UnknownArgument, message);
         }

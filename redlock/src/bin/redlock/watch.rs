@@ -31,7 +31,7 @@ pub(crate) async fn watch(options: &options::Watch) -> Result<u8, Failure> {
             // Exit with success if the pipe is closed, because its reader, such as `head`, has seen
             // enough.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(OK),
-            Err(error) => return Err(Failure::system("the state cannot be printed", &error)),
+            Err(error) => return Err(Failure::system("failed to print the state", &error)),
         }
     }
 }

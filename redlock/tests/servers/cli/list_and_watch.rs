@@ -50,7 +50,10 @@ async fn list_exits_with_71_when_its_output_cannot_be_written() {
     let mut list = redlock(&servers, &["list", "--json"]);
     let failed = ended(list.stdout(full_disk.unwrap()).spawn().unwrap()).await;
     assert_status(&failed, 71);
-    assert!(stderr(&failed).contains("cannot be printed"), "{failed:?}");
+    assert!(
+        stderr(&failed).contains("failed to print the result"),
+        "{failed:?}"
+    );
 }
 
 #[tokio::test]

@@ -87,14 +87,14 @@ async fn errors_about_a_foreign_key_warn_that_it_may_be_another_librarys_lock() 
         ("release --force lasting", 75),
     ] {
         let said = said(&servers, line, status).await;
-        assert!(said.contains("lock of another library"), "{said}");
-        assert!(said.contains("would end the exclusion"), "{said}");
+        assert!(said.contains("another library's lock"), "{said}");
+        assert!(said.contains("would break mutual exclusion"), "{said}");
     }
     let inspected = stdout(&output(redlock(&servers, &["inspect", "lasting"])).await);
     let error = manager(&servers).try_lock("lasting").await.unwrap_err();
-    for said in [inspected, error.to_string()] {
-        assert!(said.contains("lock of another library"), "{said}");
-    }
+    assert!(inspected.contains("another library's lock"), "{inspected}");
+    let said = error.to_string();
+    assert!(said.contains("lock of another library"), "{said}");
 }
 
 #[tokio::test]

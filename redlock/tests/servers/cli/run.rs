@@ -115,7 +115,7 @@ async fn run_warns_that_two_nodes_tolerate_no_more_failures_than_one() {
     let output = output(script(&servers, &[], "true")).await;
     assert_status(&output, 0);
     assert!(
-        stderr(&output).contains("2 nodes survive no more failures than 1 would"),
+        stderr(&output).contains("2 nodes tolerate no more failures than 1 would"),
         "{output:?}"
     );
 }
@@ -228,7 +228,9 @@ async fn run_kills_the_job_and_exits_with_76_when_a_majority_of_nodes_hangs() {
     assert_eq!(state(&pid), None);
     let message = stderr(&output);
     assert!(
-        message.contains("the lock on `job` was lost: its validity ran out; the command was ended"),
+        message.contains(
+            "the lock on `job` was lost: its validity ran out; the command was terminated"
+        ),
         "{message}"
     );
 }
@@ -289,7 +291,7 @@ async fn run_exits_with_76_when_the_job_finishes_after_its_lock_was_taken_away()
     .await;
     assert_status(&output, 76);
     assert!(
-        stderr(&output).contains("the command had ended by itself, with status 0"),
+        stderr(&output).contains("the command had already exited with status 0"),
         "{}",
         stderr(&output)
     );

@@ -27,7 +27,7 @@ async fn run_exits_with_126_and_the_cause_when_a_script_cannot_be_executed() {
     jobs.write("job", "");
     for (text, cause) in [
         ("#! /no/python -u\n", "interpreter `/no/python` does not"),
-        ("#!/bin/sh\r\ntrue\r\n", "Windows line ends"),
+        ("#!/bin/sh\r\ntrue\r\n", "Windows line endings"),
         ("#!/dev/null\n", "`/dev/null`: Permission denied"),
         ("\x7fELF\\0\\0\n", "Exec format error"),
     ] {

@@ -80,7 +80,7 @@ async fn an_unusable_tls_file_or_option_is_rejected_as_a_usage_error() {
         (
             &plain,
             &["--cacert", &tls.cert],
-            "no URL begins with rediss://",
+            "no URL starts with rediss://",
         ),
     ] {
         let refused = against(url, &[&["preflight"], options].concat()).await;

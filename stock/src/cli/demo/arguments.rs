@@ -8,15 +8,15 @@ use crate::settings::RepositoryKind;
 
 /// Simulates a flash sale and checks that nothing was oversold.
 ///
-/// First an article is sold unprotected, to show what happens then. Then three instances sell
-/// articles with the same stock, while lock nodes and instances fail. Open the address that is
-/// printed to watch, and to make them fail yourself. The demo ignores STOCK_BIND.
+/// The demo first sells one item without protection, to show how a shop oversells. Then three
+/// instances sell more items, each with the same stock, while lock nodes and instances fail. Open
+/// the printed address to watch the sale and cause failures yourself. The demo ignores STOCK_BIND.
 ///
-/// Nothing has to be installed. If DATABASE_URL and REDLOCK_NODES are set, the demo uses this
-/// database and these lock nodes. It leaves up to 100 records with their orders in the database.
-/// Their SKUs begin with DEMO-.
+/// You do not need to install anything. If DATABASE_URL and REDLOCK_NODES are set, the demo uses
+/// that database and those lock nodes. It leaves up to 100 records and their orders in the
+/// database, with SKUs that start with DEMO-.
 ///
-/// The exit status is 1 if the protected sale oversold or passed its limit for each customer, or if
+/// The exit status is 1 if the protected sale oversold or exceeded the per-customer limit, or if
 /// the database disagrees with what buyers were told.
 #[derive(Debug, Args)]
 pub(crate) struct Demo {

@@ -105,8 +105,8 @@ impl<'a> Crashes<'a> {
         let started = self.instances.start(index).await;
         let number = index + 1;
         self.screen.say(&match &started {
-            Ok(()) => format!("instance-{number} runs again"),
-            Err(error) => format!("instance-{number} cannot start: {error:#}"),
+            Ok(()) => format!("instance-{number} is running again"),
+            Err(error) => format!("instance-{number} failed to start: {error:#}"),
         });
         started.is_ok()
     }

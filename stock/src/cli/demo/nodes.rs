@@ -112,9 +112,9 @@ impl<'a> Nodes<'a> {
             let now = self.service.nodes();
             let voting = now.iter().filter(|(_, state)| *state == "up").count();
             let effect = if voting > now.len() / 2 {
-                "selling goes on"
+                "the sale continues"
             } else {
-                "selling goes on under row locks"
+                "the sale continues under row locks"
             };
             for ((name, was), (_, is)) in seen
                 .iter()
@@ -124,7 +124,7 @@ impl<'a> Nodes<'a> {
                 let event = match (*was, *is) {
                     (_, "down") if self.locks.local.is_empty() => "has no connection",
                     (_, "down") => "was killed",
-                    ("up", "hung") => "does not answer",
+                    ("up", "hung") => "is not responding",
                     (_, "up") => "votes again",
                     _ => continue,
                 };

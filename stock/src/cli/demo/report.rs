@@ -63,14 +63,14 @@ impl ArticleResult {
     /// What has gone wrong in the unprotected sale.
     pub(super) fn summary(&self) -> String {
         let Figures { units, sold, .. } = self.figures;
-        let mut text = format!("Unprotected, {sold} of {units} units were sold");
+        let mut text = format!("Without protection, {sold} of {units} units were sold");
         if self.figures.oversold > 0 {
             text += &format!(": {} too many", self.figures.oversold);
         }
         match &self.audit {
             Ok(audit) => {
                 let counted = audit.record.levels.reserved();
-                format!("{text}. The database has counted {counted} of them.")
+                format!("{text}. The database recorded {counted} of them.")
             }
             Err(_) => text + ".",
         }
@@ -84,7 +84,7 @@ impl ArticleResult {
         }
         if self.tally.most_of_a_customer > LIMIT {
             let most = self.tally.most_of_a_customer;
-            return Some(format!("A customer has bought {most} units of {sku}."));
+            return Some(format!("One customer bought {most} units of {sku}."));
         }
         if self.tally.rejected_payments > 0 {
             let count = self.tally.rejected_payments;
@@ -97,13 +97,13 @@ impl ArticleResult {
         let paid = audit.record.levels.reserved();
         if !(*sold..=sold + self.tally.in_doubt).contains(&paid) {
             return Some(format!(
-                "The database has {paid} paid units of {sku}, and buyers have paid for {sold}."
+                "The database has {paid} paid units of {sku}, but buyers paid for {sold}."
             ));
         }
         let locked = audit.record.levels.locked();
         if locked > self.tally.in_doubt {
             return Some(format!(
-                "The database has {locked} locked units of {sku}, which no buyer waits for."
+                "The database has {locked} locked units of {sku}, but no buyer is waiting for them."
             ));
         }
         let discrepancy = audit.reconcile().err()?;
@@ -123,9 +123,12 @@ impl Report {
     pub(super) fn verdict(&self) -> String {
         match self.fault() {
             Some(fault) => fault,
-            None if self.sum(|it| it.orders) == 0 => "Protected, nothing was sold.".to_owned(),
+            None if self.sum(|it| it.orders) == 0 => {
+                "With protection, nothing was sold.".to_owned()
+            }
             None => format!(
-                "Protected, nothing was oversold, and no customer got more than {LIMIT} units. The database agrees."
+                "With protection, nothing was oversold, and no customer got more than {LIMIT} \
+                 units. The database agrees."
             ),
         }
     }
@@ -165,7 +168,7 @@ impl Report {
 
     fn table(&self) -> Table {
         let mut table = Table::new();
-        let header = ["sale", "article", "stock", "sold", "left", "oversold"];
+        let header = ["sale", "item", "stock", "sold", "left", "oversold"];
         table.load_style(UTF8_FULL_CONDENSED).set_header(header);
         for result in std::iter::once(&self.unprotected).chain(&self.protected) {
             let row = &result.figures;
@@ -192,5 +195,5 @@ async fn audit(article: &Article, instance: &Instance) -> anyhow::Result<Audit> 
         resident.settle(SETTLING).await?;
     }
     let audit = store::audit(instance.store().as_ref(), article.key).await?;
-    audit.ok_or_else(|| anyhow::anyhow!("the record is gone"))
+    audit.ok_or_else(|| anyhow::anyhow!("the item's record no longer exists"))
 }

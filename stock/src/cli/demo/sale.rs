@@ -53,7 +53,7 @@ impl Sale {
             screen.say(&result.figures.to_string());
             results.push(result);
             let Some(sku) = skus.next() else {
-                screen.say("All articles are sold out.");
+                screen.say("All items are sold out.");
                 self.end.cancelled().await;
                 return results;
             };
@@ -110,7 +110,7 @@ impl Sale {
             match Article::create(&self.inventory, sku, units).await {
                 Ok(article) => return article,
                 Err(error) => {
-                    tracing::warn!(error = %chain(&error), "cannot create the next article");
+                    tracing::warn!(error = %chain(&error), "failed to create the next item; retrying");
                 }
             }
         }

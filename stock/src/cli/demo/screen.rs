@@ -37,7 +37,7 @@ impl Screen {
     /// terminal.
     pub(super) async fn announce(&self, url: &str, opens_browser: bool) {
         if opens_browser && let Err(error) = browse(url) {
-            self.say(&format!("No browser could be opened: {error}"));
+            self.say(&format!("Failed to open a browser: {error}"));
         }
         self.say(&format!("Control room: {url}"));
         if !self.is_terminal {
@@ -46,7 +46,7 @@ impl Screen {
         let countdown = async {
             for left in (1..=OPENING).rev() {
                 self.show(&format!(
-                    "Open it now; the sale starts in {left} s (Enter: at once)"
+                    "Open it now; the sale starts in {left} s (press Enter to skip the wait)"
                 ));
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }

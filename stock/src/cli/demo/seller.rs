@@ -46,7 +46,7 @@ impl Seller {
             links: Vec::new(),
         };
         let opening = process.handle.spawn(open(settings.clone(), first));
-        let (service, links) = opening.await.context("an instance cannot start")??;
+        let (service, links) = opening.await.context("failed to start an instance")??;
         process.links = links;
         Ok(Self { process, service })
     }

@@ -34,7 +34,7 @@ const UNPROTECTED_AT_MOST: Duration = Duration::from_secs(15);
 /// How often the figures are updated.
 const TICK: Duration = Duration::from_millis(400);
 
-const STOPPED: &str = "stopped before the protected sale began";
+const STOPPED: &str = "the demo was stopped before the protected sale started";
 
 /// What both sales share.
 pub(super) struct Stage<'a> {
@@ -77,8 +77,9 @@ impl Stage<'_> {
     /// to open the page.
     async fn announce(&self, first: &Article) {
         let text = format!(
-            "Two flash sales are about to begin, with {} buyers at a time. The first is unprotected, to show how a shop \
-             oversells. The second is protected, and must not oversell even when instances are killed.",
+            "Two flash sales are about to start, with {} buyers at a time. The first is \
+             unprotected, to show how a shop oversells. The second is protected, and must not \
+             oversell even when instances are killed.",
             self.demo.buyers
         );
         let sales = [figures(UNPROTECTED, first)];
@@ -172,11 +173,12 @@ impl Stage<'_> {
                 format!("{INSTANCES} instances take turns under row locks.")
             }
             RepositoryKind::Resident => {
-                "Orders with a limit go to the database, also with resident records.".to_owned()
+                "Orders with a limit go to the database, even with resident records.".to_owned()
             }
         };
         format!(
-            "Now protected: each transaction checks the stock, and a limit of {LIMIT} for each customer. {speed}"
+            "Now protected: each transaction checks the stock and the limit of {LIMIT} per \
+             customer. {speed}"
         )
     }
 

@@ -37,7 +37,10 @@ async fn run_instance(
 ) -> anyhow::Result<()> {
     while !end.is_cancelled() {
         let row = store.read(article.key).await?;
-        let mut levels = row.context("the record is gone")?.record.levels;
+        let mut levels = row
+            .context("the item's record no longer exists")?
+            .record
+            .levels;
         if levels.available() == 0 {
             break;
         }

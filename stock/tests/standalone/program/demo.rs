@@ -93,7 +93,10 @@ async fn the_demo_fails_if_it_finds_locked_units_that_belong_to_no_buyer() {
     lock.request_id("stray").await.unwrap();
     let output = playing.end().await;
     assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
-    assert_says(&output, &["locked units of DEMO-", "no buyer waits for"]);
+    assert_says(
+        &output,
+        &["locked units of DEMO-", "no buyer is waiting for them"],
+    );
 }
 
 #[tokio::test]
@@ -133,7 +136,7 @@ async fn the_demo_keeps_selling_while_a_majority_of_lock_nodes_is_frozen() {
         (0..3).all(|node| room["nodes"][node]["state"] == state)
     };
     act("freeze").await;
-    playing.says("selling goes on under row locks").await;
+    playing.says("the sale continues under row locks").await;
     let metric = async |name: &str| -> f64 {
         let page = client.get(format!("{url}/metrics")).send().await.unwrap();
         let page = page.text().await.unwrap();
@@ -179,7 +182,7 @@ async fn the_demo_exits_with_1_if_interrupted_before_the_protected_sale() {
     playing.says("First unprotected").await;
     let output = playing.end().await;
     assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
-    assert_says(&output, &["stopped before the protected sale began"]);
+    assert_says(&output, &["stopped before the protected sale started"]);
 }
 
 #[tokio::test]

@@ -258,8 +258,8 @@ async fn acquire_unless_held(
 fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
     let label = target.label();
     let warning = format!(
-        "`{label}` is skipped, but no client has a majority of the nodes, so the command may run on \
-         no host; `redlock inspect` shows the keys"
+        "skipping `{label}`, but no client has a majority of the nodes, so the command may not run \
+         on any host; `redlock inspect` shows the keys"
     );
     if failures.is_empty() {
         return warning;

@@ -122,7 +122,7 @@ fn cause(file: &Path, error: &io::Error) -> Option<String> {
     let shown = interpreter.escape_ascii();
     if is_missing && interpreter.ends_with(b"\r") {
         Some(format!(
-            "its interpreter `{shown}` does not exist, because the script has Windows line ends"
+            "its interpreter `{shown}` does not exist, because the script has Windows line endings"
         ))
     } else if is_missing {
         Some(format!("its interpreter `{shown}` does not exist"))

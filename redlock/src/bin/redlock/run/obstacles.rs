@@ -38,8 +38,8 @@ pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &Target<'_>, ou
         blocked.extend(held);
     }
     output.warn(&format!(
-        "the outer `redlock run` holds `{}`, and locks are not reentrant, so this run cannot get \
-         it; lock each name only once",
+        "the outer `redlock run` holds `{}`, and locks are not reentrant, so this run cannot \
+         acquire it; lock each name only once",
         output::name(&blocked.join(", "))
     ));
 }

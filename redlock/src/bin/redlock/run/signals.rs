@@ -83,7 +83,7 @@ impl Signals {
         let ignored = ignored();
         let handled = HANDLED.into_iter().filter(|it| !ignored.contains(*it));
         let inbox = Inbox::new(handled.collect())
-            .map_err(|error| Failure::system("signals cannot be handled", &error))?;
+            .map_err(|error| Failure::system("failed to set up signal handling", &error))?;
         Ok(Self {
             inbox,
             taken: VecDeque::new(),

@@ -46,7 +46,7 @@ use crate::run::terminal::{self, Reaction, Terminal};
 use crate::run::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
 use crate::status::Exit;
 
-const SUDO: &str = "use `sudo redlock run`, in place of `sudo` in the command";
+const SUDO: &str = "use `sudo redlock run` instead of `sudo` inside the command";
 
 /// How a job has ended.
 pub(crate) enum Ending {
@@ -72,12 +72,12 @@ pub(crate) enum Remains {
 impl fmt::Display for Remains {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Nothing => f.write_str("the command was ended"),
-            Self::Killed => f.write_str("the command was killed and is not gone yet"),
+            Self::Nothing => f.write_str("the command was terminated"),
+            Self::Killed => f.write_str("the command was killed but has not exited yet"),
             Self::Forbidden(pid) => {
                 write!(
                     f,
-                    "process {pid} cannot be signalled, and runs on without the lock; {SUDO}"
+                    "process {pid} cannot be signalled, and keeps running without the lock; {SUDO}"
                 )
             }
         }
@@ -214,7 +214,8 @@ impl<'a> Supervisor<'a> {
             if !self.timing.grace.is_zero() {
                 self.forward(Signal::SIGTERM, Reach::All).await;
             }
-            self.output.warn(&format!("{message}; ending the command"));
+            self.output
+                .warn(&format!("{message}; terminating the command"));
         } else if self.rest_ends_at.is_some_and(|at| at <= now)
             && !self.forwarding.has_forwarded(Signal::SIGTERM)
         {
@@ -222,7 +223,7 @@ impl<'a> Supervisor<'a> {
             // processes of a script ignore Ctrl-C, and would keep the lock forever.
             self.forward(Signal::SIGTERM, Reach::All).await;
             self.output
-                .warn("processes of the command have outlived it; ending them");
+                .warn("the command has exited but left processes running; terminating them");
         }
     }
 
@@ -231,10 +232,10 @@ impl<'a> Supervisor<'a> {
         if let Some(reason) = self.loss() {
             Some((reason, format!("the lock was lost ({reason})")))
         } else if self.guard.validity() <= self.timing.lead() {
-            let message = "the lock cannot be renewed, and is about to end";
+            let message = "the lock cannot be renewed, and is about to expire";
             Some((LossReason::Deadline, message.to_owned()))
         } else if self.timing.max_hold.is_some_and(|most| held >= most) {
-            Some((LossReason::MaxHold, "--max-hold is over".to_owned()))
+            Some((LossReason::MaxHold, "--max-hold has elapsed".to_owned()))
         } else {
             None
         }

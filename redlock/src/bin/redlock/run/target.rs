@@ -30,7 +30,7 @@ impl<'a> Target<'a> {
                 Ok(Self::Slots { name, slots })
             }
             (Some(_), _) => Err(Failure::usage(format!(
-                "--slots: {} names are given, expected one",
+                "--slots: expected one name, but got {}",
                 names.len()
             ))),
         }

@@ -120,7 +120,7 @@ impl Watchdog {
             Some(report) => Ok(report),
             None => {
                 self.has_died = true;
-                let cause = "the process that watched it has died";
+                let cause = "its watchdog process died";
                 Err(Failure::system("the command was killed", &cause))
             }
         }

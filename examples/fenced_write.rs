@@ -21,7 +21,7 @@ use testkit::SqlServer;
 
 /// The result of the example.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Shown {
+pub(crate) struct LessonResult {
     /// Whether the newer holder's write was accepted.
     pub(crate) newer: bool,
     /// Whether the older holder's later write was accepted.
@@ -35,7 +35,7 @@ async fn main() -> anyhow::Result<()> {
     let url = std::env::var("DATABASE_URL")
         .ok()
         .filter(|url| !url.is_empty());
-    let Shown {
+    let LessonResult {
         newer,
         older,
         price,
@@ -44,8 +44,8 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
-    let nodes = Nodes::named_or_own().await?;
+pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<LessonResult> {
+    let nodes = Nodes::from_env_or_start().await?;
     let mut server = None;
     let url = match url {
         Some(url) if url.starts_with("mysql://") => url,
@@ -99,7 +99,7 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
         if older { "accepted" } else { "rejected" }
     );
 
-    let shown = Shown {
+    let result = LessonResult {
         newer,
         older,
         price: prices.read().await?,
@@ -109,7 +109,7 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
     one.close(Duration::from_secs(1)).await;
     two.close(Duration::from_secs(1)).await;
     drop(server);
-    Ok(shown)
+    Ok(result)
 }
 
 /// A table with one price, and the largest token so far.

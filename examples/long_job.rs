@@ -15,11 +15,11 @@ use tokio::time::{Instant, sleep};
 
 /// After a process has died, its lock remains for this time.
 const TTL: Duration = Duration::from_secs(2);
-const STEP: Duration = Duration::from_millis(100);
+const STEP_DURATION: Duration = Duration::from_millis(100);
 
 /// The result of the example.
 #[derive(Debug)]
-pub(crate) struct Shown {
+pub(crate) struct LessonResult {
     /// How long the finished job took: two leases.
     pub(crate) took: Duration,
     /// The reason why the other job was cancelled.
@@ -30,15 +30,15 @@ pub(crate) struct Shown {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let Shown { took, lost, steps } = lesson().await?;
+    let LessonResult { took, lost, steps } = lesson().await?;
     println!(
         "the first job ended after {took:?}, the second was cancelled after {steps} steps: {lost}"
     );
     Ok(())
 }
 
-pub(crate) async fn lesson() -> anyhow::Result<Shown> {
-    let nodes = Nodes::named_or_own().await?;
+pub(crate) async fn lesson() -> anyhow::Result<LessonResult> {
+    let nodes = Nodes::from_env_or_start().await?;
     let redlock = nodes.builder().ttl(TTL).build()?;
 
     println!("a job of {:?} under a lease of {TTL:?}", 2 * TTL);
@@ -47,7 +47,7 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
         .lock("report:daily")
         .run(async |lease| {
             while started.elapsed() < 2 * TTL {
-                sleep(STEP).await;
+                sleep(STEP_DURATION).await;
             }
             println!("done, and the lease lasts another {:?}", lease.validity());
         })
@@ -73,7 +73,7 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
             }
         }
         loop {
-            sleep(STEP).await;
+            sleep(STEP_DURATION).await;
             steps += 1;
         }
     });
@@ -83,5 +83,5 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
         Ok(()) => anyhow::bail!("an endless job has ended"),
     };
     redlock.close(Duration::from_secs(1)).await;
-    Ok(Shown { took, lost, steps })
+    Ok(LessonResult { took, lost, steps })
 }

@@ -17,7 +17,7 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     /// Uses `REDLOCK_NODES`, or starts three servers. Tests always start their own.
-    pub(crate) async fn named_or_own() -> anyhow::Result<Self> {
+    pub(crate) async fn from_env_or_start() -> anyhow::Result<Self> {
         match std::env::var("REDLOCK_NODES") {
             Ok(urls) if !urls.is_empty() && !cfg!(test) => {
                 let urls = urls.split(',').map(|url| url.trim().to_owned()).collect();

@@ -12,11 +12,11 @@ use nodes::Nodes;
 use redlock::{LockError, Redlock};
 use tokio::time::sleep;
 
-const ORDERS: u32 = 10;
+const ORDERS_PER_CUSTOMER: u32 = 10;
 
 /// The result of the example.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Shown {
+pub(crate) struct LessonResult {
     /// How many orders of both customers succeeded.
     pub(crate) orders: u32,
     /// Whether an article was free while the other one of the pair was locked.
@@ -25,7 +25,7 @@ pub(crate) struct Shown {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let Shown {
+    let LessonResult {
         orders,
         other_is_free,
     } = lesson().await?;
@@ -33,12 +33,12 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) async fn lesson() -> anyhow::Result<Shown> {
-    let nodes = Nodes::named_or_own().await?;
+pub(crate) async fn lesson() -> anyhow::Result<LessonResult> {
+    let nodes = Nodes::from_env_or_start().await?;
     // Two lock managers, as in two processes.
     let (one, two) = (nodes.builder().build()?, nodes.builder().build()?);
-    let there = tokio::spawn(order(one.clone(), ["item:1", "item:2"]));
-    let back = tokio::spawn(order(two.clone(), ["item:2", "item:1"]));
+    let there = tokio::spawn(place_orders(one.clone(), ["item:1", "item:2"]));
+    let back = tokio::spawn(place_orders(two.clone(), ["item:2", "item:1"]));
     let orders = there.await?? + back.await??;
 
     let held = one.lock("item:1").await?;
@@ -57,17 +57,17 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
 
     one.close(Duration::from_secs(1)).await;
     two.close(Duration::from_secs(1)).await;
-    Ok(Shown {
+    Ok(LessonResult {
         orders,
         other_is_free,
     })
 }
 
-async fn order(redlock: Redlock, articles: [&str; 2]) -> anyhow::Result<u32> {
-    for _ in 0..ORDERS {
-        let guard = redlock.lock(articles).await?;
+async fn place_orders(redlock: Redlock, items: [&str; 2]) -> anyhow::Result<u32> {
+    for _ in 0..ORDERS_PER_CUSTOMER {
+        let guard = redlock.lock(items).await?;
         sleep(Duration::from_millis(2)).await;
         guard.release().await?;
     }
-    Ok(ORDERS)
+    Ok(ORDERS_PER_CUSTOMER)
 }

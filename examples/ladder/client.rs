@@ -27,15 +27,15 @@ pub(crate) struct Before(pub(crate) Phase, pub(crate) u32);
 
 /// What happens to a client at a point.
 #[derive(Debug)]
-enum Fate {
-    Lives,
-    Dies(Before),
-    Pauses(Before, Arc<Gate>),
+enum Fault {
+    None,
+    Die(Before),
+    Pause(Before, Arc<PauseGate>),
 }
 
 /// Synchronises a paused client with its schedule.
 #[derive(Debug, Default)]
-struct Gate {
+struct PauseGate {
     reached: Notify,
     open: Notify,
 }
@@ -58,7 +58,7 @@ pub(crate) struct Client {
     connection: MultiplexedConnection,
     phase: Phase,
     commands: u32,
-    fate: Fate,
+    fault: Fault,
     clock_ahead: Duration,
 }
 
@@ -72,14 +72,14 @@ impl Client {
             connection,
             phase: Phase::Work,
             commands: 0,
-            fate: Fate::Lives,
+            fault: Fault::None,
             clock_ahead: Duration::ZERO,
         })
     }
 
     /// Lets the client die at this point.
     pub(crate) fn dying(mut self, at: Before) -> Self {
-        self.fate = Fate::Dies(at);
+        self.fault = Fault::Die(at);
         self
     }
 
@@ -102,19 +102,19 @@ impl Client {
     }
 
     /// Sends one command.
-    pub(crate) async fn ask<T: FromRedisValue>(&mut self, command: &Cmd) -> anyhow::Result<T> {
-        self.meet_fate().await?;
+    pub(crate) async fn send<T: FromRedisValue>(&mut self, command: &Cmd) -> anyhow::Result<T> {
+        self.inject_fault().await?;
         Ok(command.query_async(&mut self.connection).await?)
     }
 
     /// Runs one script, which is one command.
-    pub(crate) async fn run<T: FromRedisValue>(
+    pub(crate) async fn run_script<T: FromRedisValue>(
         &mut self,
         lua: &str,
         key: &str,
         args: &[&str],
     ) -> anyhow::Result<T> {
-        self.meet_fate().await?;
+        self.inject_fault().await?;
         let script = Script::new(lua);
         let mut call = script.key(key);
         for arg in args {
@@ -123,12 +123,12 @@ impl Client {
         Ok(call.invoke_async(&mut self.connection).await?)
     }
 
-    async fn meet_fate(&mut self) -> anyhow::Result<()> {
+    async fn inject_fault(&mut self) -> anyhow::Result<()> {
         self.commands += 1;
         let here = Before(self.phase, self.commands);
-        match &self.fate {
-            Fate::Dies(at) if *at == here => return Err(Died.into()),
-            Fate::Pauses(at, gate) if *at == here => {
+        match &self.fault {
+            Fault::Die(at) if *at == here => return Err(Died.into()),
+            Fault::Pause(at, gate) if *at == here => {
                 gate.reached.notify_one();
                 gate.open.notified().await;
             }
@@ -140,11 +140,11 @@ impl Client {
 
 /// A client that runs on its own, up to the point where it pauses.
 pub(crate) struct Paused<T> {
-    gate: Arc<Gate>,
-    state: State<T>,
+    gate: Arc<PauseGate>,
+    state: TaskState<T>,
 }
 
-enum State<T> {
+enum TaskState<T> {
     Running(JoinHandle<anyhow::Result<T>>),
     Ended(anyhow::Result<T>),
 }
@@ -160,22 +160,22 @@ impl<T: Send + 'static> Paused<T> {
         W: FnOnce(Client) -> F,
         F: Future<Output = anyhow::Result<T>> + Send + 'static,
     {
-        let gate = Arc::new(Gate::default());
-        client.fate = Fate::Pauses(at, Arc::clone(&gate));
+        let gate = Arc::new(PauseGate::default());
+        client.fault = Fault::Pause(at, Arc::clone(&gate));
         let mut task = tokio::spawn(work(client));
         let state = tokio::select! {
-            () = gate.reached.notified() => State::Running(task),
-            result = &mut task => State::Ended(result.context("a client panicked")?),
+            () = gate.reached.notified() => TaskState::Running(task),
+            result = &mut task => TaskState::Ended(result.context("a client panicked")?),
         };
         Ok(Self { gate, state })
     }
 
     /// Lets the client finish its work.
-    pub(crate) async fn go_on(self) -> anyhow::Result<T> {
+    pub(crate) async fn resume(self) -> anyhow::Result<T> {
         self.gate.open.notify_one();
         match self.state {
-            State::Running(task) => task.await.context("a client panicked")?,
-            State::Ended(result) => result,
+            TaskState::Running(task) => task.await.context("a client panicked")?,
+            TaskState::Ended(result) => result,
         }
     }
 }

@@ -7,11 +7,11 @@ use anyhow::{Context as _, ensure};
 use redis::cmd;
 
 use super::client::{Before, Client, Paused, Phase};
-use super::lock::{Lock, acquire, millis, owner, release};
+use super::lock::{Lock, acquire, millis, random_owner, release};
 use super::set_nx::SetNx;
 use super::set_nx_px::CompareAndDelete;
 use super::table::Row;
-use super::world::{LONG, SHORT, World};
+use super::world::{LONG_TTL, SHORT_TTL, World};
 
 const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
 const SET_OR_EXPIRE: &str = include_str!("set_or_expire.lua");
@@ -30,21 +30,21 @@ impl Lock for ExpiryInValue {
     ) -> anyhow::Result<Option<String>> {
         let now = client.now_ms()?;
         let end = (now + millis(ttl)).to_string();
-        if client.ask(cmd("SETNX").arg(key).arg(&end)).await? {
+        if client.send(cmd("SETNX").arg(key).arg(&end)).await? {
             return Ok(Some(end));
         }
-        let held: Option<String> = client.ask(cmd("GET").arg(key)).await?;
+        let held: Option<String> = client.send(cmd("GET").arg(key)).await?;
         let Some(held) = held else { return Ok(None) };
         if held.parse::<u64>()? >= now {
             return Ok(None);
         }
         // If several clients see an expired lock, the one that gets the old value wins.
-        let before: Option<String> = client.ask(cmd("GETSET").arg(key).arg(&end)).await?;
+        let before: Option<String> = client.send(cmd("GETSET").arg(key).arg(&end)).await?;
         Ok((before == Some(held)).then_some(end))
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
-        client.run(COMPARE_AND_DELETE, key, &[value]).await
+    async fn unlock(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+        client.run_script(COMPARE_AND_DELETE, key, &[value]).await
     }
 }
 
@@ -59,76 +59,84 @@ impl Lock for LuaForm {
         key: &str,
         ttl: Duration,
     ) -> anyhow::Result<Option<String>> {
-        let value = owner();
+        let value = random_owner();
         let got: bool = client
-            .run(SET_OR_EXPIRE, key, &[&value, &millis(ttl).to_string()])
+            .run_script(SET_OR_EXPIRE, key, &[&value, &millis(ttl).to_string()])
             .await?;
         Ok(got.then_some(value))
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
-        client.run(COMPARE_AND_DELETE, key, &[value]).await
+    async fn unlock(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+        client.run_script(COMPARE_AND_DELETE, key, &[value]).await
     }
 }
 
-pub(crate) async fn row_of_clocks(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn clock_skew_row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "expiry in the value, GETSET",
         flaw: "a clock that is ahead takes a lock that is held",
         seen: world
-            .trials(|key| taken_early(world, ExpiryInValue, key))
+            .trials(|key| is_taken_early(world, ExpiryInValue, key))
             .await?,
         fixed_by: "its Lua form: the server's clock",
-        seen_then: world.trials(|key| taken_early(world, LuaForm, key)).await?,
+        seen_after_fix: world
+            .trials(|key| is_taken_early(world, LuaForm, key))
+            .await?,
     })
 }
 
-pub(crate) async fn row_of_losers(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn losing_getset_row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "expiry in the value, GETSET",
         flaw: "a loser's GETSET overwrites: the winner cannot release",
         seen: world
-            .trials(|key| not_released(world, ExpiryInValue, key))
+            .trials(|key| stays_locked_after_release(world, ExpiryInValue, key))
             .await?,
         fixed_by: "its Lua form: losers write nothing",
-        seen_then: world
-            .trials(|key| not_released(world, LuaForm, key))
+        seen_after_fix: world
+            .trials(|key| stays_locked_after_release(world, LuaForm, key))
             .await?,
     })
 }
 
-pub(crate) async fn row_of_lua_form(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn lua_form_row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "its Lua form",
         flaw: "takes over a held lock that has no expiry",
-        seen: world.trials(|key| takes_over(world, LuaForm, key)).await?,
+        seen: world
+            .trials(|key| takes_over_held_lock(world, LuaForm, key))
+            .await?,
         fixed_by: "SET NX PX and compare-and-delete",
-        seen_then: world
-            .trials(|key| takes_over(world, CompareAndDelete, key))
+        seen_after_fix: world
+            .trials(|key| takes_over_held_lock(world, CompareAndDelete, key))
             .await?,
     })
 }
 
 /// One client holds the lock for long. The clock of the other one is a minute ahead.
-async fn taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
+async fn is_taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
-    acquire(lock, &mut holder, &key, LONG)
+    acquire(lock, &mut holder, &key, LONG_TTL)
         .await?
         .context("the lock is not free")?;
-    let mut other = world.client().await?.with_clock_ahead(2 * LONG);
-    Ok(acquire(lock, &mut other, &key, LONG).await?.is_some())
+    let mut other = world.client().await?.with_clock_ahead(2 * LONG_TTL);
+    Ok(acquire(lock, &mut other, &key, LONG_TTL).await?.is_some())
 }
 
 /// A lock has expired. Two clients see that, and both reach their third command, the GETSET. When
 /// the winner has released the lock, is it free?
-async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
+async fn stays_locked_after_release(
+    world: &World,
+    lock: impl Lock,
+    key: String,
+) -> anyhow::Result<bool> {
     let mut gone = world.client().await?;
-    acquire(lock, &mut gone, &key, SHORT)
+    acquire(lock, &mut gone, &key, SHORT_TTL)
         .await?
         .context("the lock is not free")?;
     drop(gone);
     // Expired by the clock of every client, even if the key itself remains.
-    tokio::time::sleep(SHORT + Duration::from_millis(5)).await;
+    tokio::time::sleep(SHORT_TTL + Duration::from_millis(5)).await;
 
     let taking = Before(Phase::Acquire, 3);
     // With a pause between them, the two clients write different values.
@@ -140,14 +148,14 @@ async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Re
     ] {
         let key = key.clone();
         let contending = Paused::before(taking, client, async move |mut client| {
-            let value = acquire(lock, &mut client, &key, LONG).await?;
+            let value = acquire(lock, &mut client, &key, LONG_TTL).await?;
             Ok((client, value))
         });
         contenders.push(contending.await?);
     }
     let mut outcomes = Vec::new();
     for contender in contenders {
-        outcomes.push(contender.go_on().await?);
+        outcomes.push(contender.resume().await?);
     }
     let winners: Vec<_> = outcomes
         .into_iter()
@@ -162,15 +170,15 @@ async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Re
         release(lock, &mut winner, &key, &value).await?;
     }
     let mut next = world.client().await?;
-    Ok(acquire(lock, &mut next, &key, LONG).await?.is_none())
+    Ok(acquire(lock, &mut next, &key, LONG_TTL).await?.is_none())
 }
 
 /// Another client holds the key with a plain SETNX, for example an older version of the program.
-async fn takes_over(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
+async fn takes_over_held_lock(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
-    acquire(SetNx, &mut holder, &key, LONG)
+    acquire(SetNx, &mut holder, &key, LONG_TTL)
         .await?
         .context("the lock is not free")?;
     let mut other = world.client().await?;
-    Ok(acquire(lock, &mut other, &key, LONG).await?.is_some())
+    Ok(acquire(lock, &mut other, &key, LONG_TTL).await?.is_some())
 }

@@ -15,7 +15,7 @@ pub(crate) trait Lock: Copy + Send + Sync + 'static {
     ) -> impl Future<Output = anyhow::Result<Option<String>>> + Send;
 
     /// Releases a lock that [`try_acquire`](Self::try_acquire) has taken.
-    fn give_back(
+    fn unlock(
         self,
         client: &mut Client,
         key: &str,
@@ -42,11 +42,11 @@ pub(crate) async fn release(
     value: &str,
 ) -> anyhow::Result<()> {
     client.enter(Phase::Release);
-    lock.give_back(client, key, value).await
+    lock.unlock(client, key, value).await
 }
 
 /// A unique value.
-pub(crate) fn owner() -> String {
+pub(crate) fn random_owner() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 

@@ -40,9 +40,9 @@ pub(crate) async fn climb() -> anyhow::Result<Ladder> {
     done(set_nx::row_with_expire(&world).await?);
     done(set_nx_px::row(&world).await?);
     done(set_nx_px::row_with_owner(&world).await?);
-    done(expiry_in_value::row_of_clocks(&world).await?);
-    done(expiry_in_value::row_of_losers(&world).await?);
-    done(expiry_in_value::row_of_lua_form(&world).await?);
+    done(expiry_in_value::clock_skew_row(&world).await?);
+    done(expiry_in_value::losing_getset_row(&world).await?);
+    done(expiry_in_value::lua_form_row(&world).await?);
     done(renewal::row(&world).await?);
     done(one_node::row(&world).await?);
     done(paused::row(&world).await?);
@@ -59,7 +59,7 @@ async fn main() -> anyhow::Result<ExitCode> {
         "Finished in {:.1} s, on real redis-servers.",
         ladder.took.as_secs_f64()
     );
-    if ladder.is_as_told() {
+    if ladder.is_as_expected() {
         return Ok(ExitCode::SUCCESS);
     }
     eprintln!("a flaw did not appear in every trial, or appeared despite its fix");

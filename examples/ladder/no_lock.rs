@@ -8,7 +8,7 @@ use super::client::{Before, Client, Paused, Phase};
 use super::lock::{Lock, acquire, release};
 use super::set_nx::SetNx;
 use super::table::Row;
-use super::world::{LONG, World};
+use super::world::{LONG_TTL, World};
 
 /// Every client may continue.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ impl Lock for NoLock {
         Ok(Some(String::new()))
     }
 
-    async fn give_back(self, _: &mut Client, _: &str, _: &str) -> anyhow::Result<()> {
+    async fn unlock(self, _: &mut Client, _: &str, _: &str) -> anyhow::Result<()> {
         Ok(())
     }
 }
@@ -33,17 +33,17 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "read the stock, then write it",
         flaw: "two buyers read the same number: oversold",
-        seen: world.trials(|key| oversold(world, NoLock, key)).await?,
+        seen: world.trials(|key| is_oversold(world, NoLock, key)).await?,
         fixed_by: "SETNX",
-        seen_then: world.trials(|key| oversold(world, SetNx, key)).await?,
+        seen_after_fix: world.trials(|key| is_oversold(world, SetNx, key)).await?,
     })
 }
 
 /// One unit and two buyers. The second buyer comes between the first one's read and write.
-async fn oversold(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
+async fn is_oversold(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let stock = format!("{key}:stock");
     let mut shop = world.client().await?;
-    shop.ask::<()>(cmd("SET").arg(&stock).arg(1)).await?;
+    shop.send::<()>(cmd("SET").arg(&stock).arg(1)).await?;
     let (first, mut second) = (world.client().await?, world.client().await?);
     let buying = {
         let (key, stock) = (key.clone(), stock.clone());
@@ -53,20 +53,20 @@ async fn oversold(world: &World, lock: impl Lock, key: String) -> anyhow::Result
     };
     let first = buying.await?;
     let sold_to_second = buy(lock, &mut second, &key, &stock).await?;
-    let sold_to_first = first.go_on().await?;
+    let sold_to_first = first.resume().await?;
     Ok(sold_to_first && sold_to_second)
 }
 
 /// Whether this buyer got the unit.
 async fn buy(lock: impl Lock, client: &mut Client, key: &str, stock: &str) -> anyhow::Result<bool> {
-    let Some(value) = acquire(lock, client, key, LONG).await? else {
+    let Some(value) = acquire(lock, client, key, LONG_TTL).await? else {
         return Ok(false);
     };
     client.enter(Phase::Work);
-    let left: i64 = client.ask(cmd("GET").arg(stock)).await?;
+    let left: i64 = client.send(cmd("GET").arg(stock)).await?;
     if left > 0 {
         client
-            .ask::<()>(cmd("SET").arg(stock).arg(left - 1))
+            .send::<()>(cmd("SET").arg(stock).arg(left - 1))
             .await?;
     }
     release(lock, client, key, &value).await?;

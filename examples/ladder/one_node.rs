@@ -7,8 +7,8 @@ use testkit::{RedisServer, Restart, eventually_within};
 
 use super::lock::acquire;
 use super::set_nx_px::CompareAndDelete;
-use super::table::{Row, Seen};
-use super::world::{LONG, PATIENT, World};
+use super::table::{FlawCount, Row};
+use super::world::{LONG_TTL, NODE_TIMEOUT, World};
 
 /// Each trial stops and starts a server.
 const TRIALS: usize = 5;
@@ -17,24 +17,24 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "renewed, on one node",
         flaw: "the node dies and forgets the lock: two holders",
-        seen: on_one(world).await?,
+        seen: trials_on_one_node(world).await?,
         fixed_by: "Redlock over three nodes",
-        seen_then: on_three(world).await?,
+        seen_after_fix: trials_on_three_nodes(world).await?,
     })
 }
 
-async fn on_one(world: &World) -> anyhow::Result<Seen> {
-    let mut seen = Seen::none_of(TRIALS);
+async fn trials_on_one_node(world: &World) -> anyhow::Result<FlawCount> {
+    let mut seen = FlawCount::none_of(TRIALS);
     for _ in 0..TRIALS {
         let key = world.key();
         let mut holder = world.client().await?;
-        acquire(CompareAndDelete, &mut holder, &key, LONG)
+        acquire(CompareAndDelete, &mut holder, &key, LONG_TTL)
             .await?
             .context("the lock is not free")?;
         world.server().restart(Restart::Empty).await?;
         let mut other = world.client().await?;
         seen.count(
-            acquire(CompareAndDelete, &mut other, &key, LONG)
+            acquire(CompareAndDelete, &mut other, &key, LONG_TTL)
                 .await?
                 .is_some(),
         );
@@ -42,20 +42,20 @@ async fn on_one(world: &World) -> anyhow::Result<Seen> {
     Ok(seen)
 }
 
-async fn on_three(world: &World) -> anyhow::Result<Seen> {
-    let mut seen = Seen::none_of(TRIALS);
+async fn trials_on_three_nodes(world: &World) -> anyhow::Result<FlawCount> {
+    let mut seen = FlawCount::none_of(TRIALS);
     for trial in 0..TRIALS {
         let key = world.key();
-        let holder = over(world.nodes())?;
+        let holder = manager_for(world.nodes())?;
         let guard = holder.lock(key.as_str()).await?;
         // `lock` returns after two nodes have answered.
         for node in world.nodes() {
-            eventually_within(LONG, async || !node.keys(&key).await.is_empty()).await;
+            eventually_within(LONG_TTL, async || !node.keys(&key).await.is_empty()).await;
         }
         world.nodes()[trial % world.nodes().len()]
             .restart(Restart::Empty)
             .await?;
-        let other = over(world.nodes())?;
+        let other = manager_for(world.nodes())?;
         match other.try_lock(key.as_str()).await {
             Ok(_) => seen.count(true),
             Err(LockError::Contended { .. }) => seen.count(false),
@@ -67,10 +67,10 @@ async fn on_three(world: &World) -> anyhow::Result<Seen> {
 }
 
 /// A lock manager of one process, on these nodes.
-pub(crate) fn over(nodes: &[RedisServer]) -> anyhow::Result<Redlock> {
+pub(crate) fn manager_for(nodes: &[RedisServer]) -> anyhow::Result<Redlock> {
     let builder = Redlock::builder().nodes(nodes.iter().map(RedisServer::url));
     // With the guard, the restarted node could not vote at all. This test shows that the two other
     // nodes are enough. The second setting is for busy machines.
     let builder = builder.restart_guard(RestartGuard::Off);
-    Ok(builder.node_timeout(PATIENT).build()?)
+    Ok(builder.node_timeout(NODE_TIMEOUT).build()?)
 }

@@ -10,7 +10,7 @@ use redlock::FencingToken;
 use tokio::sync::oneshot;
 
 use super::client::Client;
-use super::one_node::over;
+use super::one_node::manager_for;
 use super::table::Row;
 use super::world::World;
 
@@ -23,37 +23,37 @@ const TTL: Duration = Duration::from_secs(2);
 /// Whether the store checks tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Store {
-    TakesAnything,
-    ChecksTheToken,
+    AcceptsAnyWrite,
+    ChecksTokens,
 }
 
 pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     // In parallel, because the tests mostly wait.
-    let (seen, seen_then) = tokio::try_join!(
-        world.few_trials(|key| overwritten(world, Store::TakesAnything, key)),
-        world.few_trials(|key| overwritten(world, Store::ChecksTheToken, key)),
+    let (seen, seen_after_fix) = tokio::try_join!(
+        world.few_trials(|key| is_overwritten(world, Store::AcceptsAnyWrite, key)),
+        world.few_trials(|key| is_overwritten(world, Store::ChecksTokens, key)),
     )?;
     Ok(Row {
         rung: "Redlock, and a paused holder",
         flaw: "the holder wakes after its lease and overwrites newer work",
         seen,
         fixed_by: "fencing tokens, checked by the store",
-        seen_then,
+        seen_after_fix,
     })
 }
 
 /// The first holder is paused between its check of the lease and its write. Does its old work
 /// overwrite the second holder's work?
-async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result<bool> {
+async fn is_overwritten(world: &World, store: Store, key: String) -> anyhow::Result<bool> {
     let (holds, held) = oneshot::channel();
     let (wake, woken) = mpsc::channel();
     let first = {
         let (world, key) = (world.clone(), key.clone());
         // A thread stands for the paused process.
-        tokio::task::spawn_blocking(move || stand_still(&world, store, &key, holds, &woken))
+        tokio::task::spawn_blocking(move || run_paused_holder(&world, store, &key, holds, &woken))
     };
     held.await.context("the first client never got the lock")?;
-    let second = over(world.nodes())?;
+    let second = manager_for(world.nodes())?;
     let guard = second.lock(key.as_str()).ttl(TTL).await?;
     write(
         &mut world.client().await?,
@@ -68,14 +68,14 @@ async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result
     let value: String = world
         .client()
         .await?
-        .ask(cmd("HGET").arg(cell(&key)).arg("value"))
+        .send(cmd("HGET").arg(data_key(&key)).arg("value"))
         .await?;
     ensure!(guard.is_valid(), "the second holder lost its lease");
     guard.release().await?;
     Ok(value == "old")
 }
 
-fn stand_still(
+fn run_paused_holder(
     world: &World,
     store: Store,
     key: &str,
@@ -86,7 +86,7 @@ fn stand_still(
         .enable_all()
         .build()?;
     process.block_on(async {
-        let redlock = over(world.nodes())?;
+        let redlock = manager_for(world.nodes())?;
         // Not renewed, because a paused process sends nothing.
         let guard = redlock.lock(key).ttl(TTL).renew(false).await?;
         let mut client = world.client().await?;
@@ -107,21 +107,21 @@ async fn write(
     value: &str,
     fence: FencingToken,
 ) -> anyhow::Result<()> {
-    let cell = cell(key);
+    let data_key = data_key(key);
     match store {
-        Store::TakesAnything => {
+        Store::AcceptsAnyWrite => {
             client
-                .ask(cmd("HSET").arg(cell).arg("value").arg(value))
+                .send(cmd("HSET").arg(data_key).arg("value").arg(value))
                 .await
         }
-        Store::ChecksTheToken => {
+        Store::ChecksTokens => {
             client
-                .run(FENCED_WRITE, &cell, &[value, &fence.to_string()])
+                .run_script(FENCED_WRITE, &data_key, &[value, &fence.to_string()])
                 .await
         }
     }
 }
 
-fn cell(key: &str) -> String {
+fn data_key(key: &str) -> String {
     format!("{key}:cell")
 }

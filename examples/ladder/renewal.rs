@@ -9,32 +9,32 @@ use super::client::Client;
 use super::lock::{acquire, millis, release};
 use super::set_nx_px::CompareAndDelete;
 use super::table::Row;
-use super::world::{LONG, World};
+use super::world::{LONG_TTL, World};
 
 const COMPARE_AND_EXPIRE: &str = include_str!("compare_and_expire.lua");
 
 /// Long enough for renewals on a busy machine.
 const TTL: Duration = Duration::from_secs(2);
 /// The work takes as long as this many leases.
-const LEASES: u32 = 2;
+const WORK_DURATION_IN_LEASES: u32 = 2;
 
 pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     // In parallel, because the tests mostly wait.
-    let (seen, seen_then) = tokio::try_join!(
-        world.trials(|key| two_at_once(world, false, key)),
-        world.trials(|key| two_at_once(world, true, key)),
+    let (seen, seen_after_fix) = tokio::try_join!(
+        world.trials(|key| has_two_holders(world, false, key)),
+        world.trials(|key| has_two_holders(world, true, key)),
     )?;
     Ok(Row {
         rung: "compare-and-delete, no renewal",
         flaw: "the work outlives the lease: two holders",
         seen,
         fixed_by: "renewal at a third of the ttl",
-        seen_then,
+        seen_after_fix,
     })
 }
 
 /// The work takes two leases. Does another client get the lock before it is done?
-async fn two_at_once(world: &World, renewed: bool, key: String) -> anyhow::Result<bool> {
+async fn has_two_holders(world: &World, renewed: bool, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
     let value = acquire(CompareAndDelete, &mut holder, &key, TTL)
         .await?
@@ -45,9 +45,9 @@ async fn two_at_once(world: &World, renewed: bool, key: String) -> anyhow::Resul
         None
     };
     // The work.
-    tokio::time::sleep(LEASES * TTL).await;
+    tokio::time::sleep(WORK_DURATION_IN_LEASES * TTL).await;
     let mut other = world.client().await?;
-    let got = acquire(CompareAndDelete, &mut other, &key, LONG)
+    let got = acquire(CompareAndDelete, &mut other, &key, LONG_TTL)
         .await?
         .is_some();
     if let Some(renewal) = renewal {
@@ -62,7 +62,7 @@ fn renew(mut client: Client, key: String, value: String) -> JoinHandle<anyhow::R
         loop {
             tokio::time::sleep(TTL / 3).await;
             client
-                .run::<()>(
+                .run_script::<()>(
                     COMPARE_AND_EXPIRE,
                     &key,
                     &[&value, &millis(TTL).to_string()],

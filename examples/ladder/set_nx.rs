@@ -11,7 +11,7 @@ use super::client::{Before, Client, Died, Phase};
 use super::lock::{Lock, acquire, millis};
 use super::set_nx_px::SetNxPx;
 use super::table::Row;
-use super::world::{LONG, SHORT, World};
+use super::world::{LONG_TTL, SHORT_TTL, World};
 
 /// The lock is a key without an expiry.
 #[derive(Clone, Copy, Debug)]
@@ -24,12 +24,12 @@ impl Lock for SetNx {
         key: &str,
         _: Duration,
     ) -> anyhow::Result<Option<String>> {
-        let set: bool = client.ask(cmd("SETNX").arg(key).arg(1)).await?;
+        let set: bool = client.send(cmd("SETNX").arg(key).arg(1)).await?;
         Ok(set.then(|| "1".to_owned()))
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
-        client.ask(cmd("DEL").arg(key)).await
+    async fn unlock(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
+        client.send(cmd("DEL").arg(key)).await
     }
 }
 
@@ -44,17 +44,17 @@ impl Lock for SetNxThenExpire {
         key: &str,
         ttl: Duration,
     ) -> anyhow::Result<Option<String>> {
-        let set: bool = client.ask(cmd("SETNX").arg(key).arg(1)).await?;
+        let set: bool = client.send(cmd("SETNX").arg(key).arg(1)).await?;
         if set {
             client
-                .ask::<()>(cmd("PEXPIRE").arg(key).arg(millis(ttl)))
+                .send::<()>(cmd("PEXPIRE").arg(key).arg(millis(ttl)))
                 .await?;
         }
         Ok(set.then(|| "1".to_owned()))
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
-        client.ask(cmd("DEL").arg(key)).await
+    async fn unlock(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
+        client.send(cmd("DEL").arg(key)).await
     }
 }
 
@@ -64,11 +64,11 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
         rung: "SETNX",
         flaw: "its holder dies: locked for ever",
         seen: world
-            .trials(|key| locked_for_ever(world, SetNx, holding, key))
+            .trials(|key| stays_locked_forever(world, SetNx, holding, key))
             .await?,
         fixed_by: "an EXPIRE after it",
-        seen_then: world
-            .trials(|key| locked_for_ever(world, SetNxThenExpire, holding, key))
+        seen_after_fix: world
+            .trials(|key| stays_locked_forever(world, SetNxThenExpire, holding, key))
             .await?,
     })
 }
@@ -79,38 +79,38 @@ pub(crate) async fn row_with_expire(world: &World) -> anyhow::Result<Row> {
         rung: "SETNX, then EXPIRE",
         flaw: "its holder dies between the two: locked for ever",
         seen: world
-            .trials(|key| locked_for_ever(world, SetNxThenExpire, between, key))
+            .trials(|key| stays_locked_forever(world, SetNxThenExpire, between, key))
             .await?,
         fixed_by: "SET NX EX, one command",
-        seen_then: world
-            .trials(|key| locked_for_ever(world, SetNxPx, between, key))
+        seen_after_fix: world
+            .trials(|key| stays_locked_forever(world, SetNxPx, between, key))
             .await?,
     })
 }
 
 /// The holder dies. Does another client ever get the lock?
-async fn locked_for_ever(
+async fn stays_locked_forever(
     world: &World,
     lock: impl Lock,
     dies: Before,
     key: String,
 ) -> anyhow::Result<bool> {
     let mut holder = world.client().await?.dying(dies);
-    match acquire(lock, &mut holder, &key, SHORT).await {
+    match acquire(lock, &mut holder, &key, SHORT_TTL).await {
         Ok(value) => ensure!(value.is_some(), "the lock is not free"),
         Err(error) => ensure!(error.is::<Died>(), "{error}"),
     }
     drop(holder);
     let mut other = world.client().await?;
-    let left: i64 = other.ask(cmd("PTTL").arg(&key)).await?;
+    let left: i64 = other.send(cmd("PTTL").arg(&key)).await?;
     if left == -1 {
         // The key never expires, so there is no use in waiting.
-        return Ok(acquire(lock, &mut other, &key, LONG).await?.is_none());
+        return Ok(acquire(lock, &mut other, &key, LONG_TTL).await?.is_none());
     }
     let other = tokio::sync::Mutex::new(other);
-    eventually_within(LONG, || async {
+    eventually_within(LONG_TTL, || async {
         matches!(
-            acquire(lock, &mut *other.lock().await, &key, LONG).await,
+            acquire(lock, &mut *other.lock().await, &key, LONG_TTL).await,
             Ok(Some(_))
         )
     })

@@ -7,9 +7,9 @@ use anyhow::{Context as _, ensure};
 use redis::cmd;
 
 use super::client::{Before, Client, Paused, Phase};
-use super::lock::{Lock, acquire, millis, owner, release};
+use super::lock::{Lock, acquire, millis, random_owner, release};
 use super::table::Row;
-use super::world::{LONG, World};
+use super::world::{LONG_TTL, World};
 
 const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
 
@@ -24,11 +24,11 @@ impl Lock for SetNxPx {
         key: &str,
         ttl: Duration,
     ) -> anyhow::Result<Option<String>> {
-        set(client, key, "1".to_owned(), ttl).await
+        set_nx_px(client, key, "1".to_owned(), ttl).await
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
-        client.ask(cmd("DEL").arg(key)).await
+    async fn unlock(self, client: &mut Client, key: &str, _: &str) -> anyhow::Result<()> {
+        client.send(cmd("DEL").arg(key)).await
     }
 }
 
@@ -43,13 +43,13 @@ impl Lock for OwnerGetThenDel {
         key: &str,
         ttl: Duration,
     ) -> anyhow::Result<Option<String>> {
-        set(client, key, owner(), ttl).await
+        set_nx_px(client, key, random_owner(), ttl).await
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
-        let held: Option<String> = client.ask(cmd("GET").arg(key)).await?;
+    async fn unlock(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+        let held: Option<String> = client.send(cmd("GET").arg(key)).await?;
         if held.as_deref() == Some(value) {
-            client.ask::<()>(cmd("DEL").arg(key)).await?;
+            client.send::<()>(cmd("DEL").arg(key)).await?;
         }
         Ok(())
     }
@@ -66,22 +66,22 @@ impl Lock for CompareAndDelete {
         key: &str,
         ttl: Duration,
     ) -> anyhow::Result<Option<String>> {
-        set(client, key, owner(), ttl).await
+        set_nx_px(client, key, random_owner(), ttl).await
     }
 
-    async fn give_back(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
-        client.run(COMPARE_AND_DELETE, key, &[value]).await
+    async fn unlock(self, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+        client.run_script(COMPARE_AND_DELETE, key, &[value]).await
     }
 }
 
-async fn set(
+async fn set_nx_px(
     client: &mut Client,
     key: &str,
     value: String,
     ttl: Duration,
 ) -> anyhow::Result<Option<String>> {
     let set: Option<String> = client
-        .ask(
+        .send(
             cmd("SET")
                 .arg(key)
                 .arg(&value)
@@ -99,11 +99,11 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
         rung: "SET NX EX, and DEL",
         flaw: "a late holder deletes another client's lock: two holders",
         seen: world
-            .trials(|key| two_at_once(world, SetNxPx, releasing, key))
+            .trials(|key| has_two_holders(world, SetNxPx, releasing, key))
             .await?,
         fixed_by: "an owner's value, GET before DEL",
-        seen_then: world
-            .trials(|key| two_at_once(world, OwnerGetThenDel, releasing, key))
+        seen_after_fix: world
+            .trials(|key| has_two_holders(world, OwnerGetThenDel, releasing, key))
             .await?,
     })
 }
@@ -114,19 +114,19 @@ pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
         rung: "owner's value, GET then DEL",
         flaw: "the lock expires after GET: DEL deletes the next holder's",
         seen: world
-            .trials(|key| two_at_once(world, OwnerGetThenDel, between, key))
+            .trials(|key| has_two_holders(world, OwnerGetThenDel, between, key))
             .await?,
         fixed_by: "compare-and-delete in Lua",
         // A script is a single command, so the pause comes before it.
-        seen_then: world
-            .trials(|key| two_at_once(world, CompareAndDelete, Before(Phase::Release, 1), key))
+        seen_after_fix: world
+            .trials(|key| has_two_holders(world, CompareAndDelete, Before(Phase::Release, 1), key))
             .await?,
     })
 }
 
 /// The first holder releases late: its lock has expired, and the second client has it. Does the
 /// third client get it too?
-async fn two_at_once(
+async fn has_two_holders(
     world: &World,
     lock: impl Lock,
     late: Before,
@@ -134,7 +134,7 @@ async fn two_at_once(
 ) -> anyhow::Result<bool> {
     let name = key.clone();
     let first = Paused::before(late, world.client().await?, async move |mut client| {
-        let value = acquire(lock, &mut client, &name, LONG)
+        let value = acquire(lock, &mut client, &name, LONG_TTL)
             .await?
             .context("the lock is not free")?;
         release(lock, &mut client, &name, &value).await
@@ -142,8 +142,8 @@ async fn two_at_once(
     .await?;
     world.expire(&key).await?;
     let (mut second, mut third) = (world.client().await?, world.client().await?);
-    let value = acquire(lock, &mut second, &key, LONG).await?;
+    let value = acquire(lock, &mut second, &key, LONG_TTL).await?;
     ensure!(value.is_some(), "the expired lock is still held");
-    first.go_on().await?;
-    Ok(acquire(lock, &mut third, &key, LONG).await?.is_some())
+    first.resume().await?;
+    Ok(acquire(lock, &mut third, &key, LONG_TTL).await?.is_some())
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 /// How often a flaw appeared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct FlawCount {
     /// The number of trials with the flaw.
     pub(crate) times: usize,
     /// The number of all trials.
     pub(crate) of: usize,
 }
 
-impl Seen {
+impl FlawCount {
     /// No trial has had the flaw yet.
     pub(crate) fn none_of(of: usize) -> Self {
         Self { times: 0, of }
@@ -24,7 +24,7 @@ impl Seen {
     }
 }
 
-impl fmt::Display for Seen {
+impl fmt::Display for FlawCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {}", self.times, self.of)
     }
@@ -38,11 +38,11 @@ pub(crate) struct Row {
     /// The flaw.
     pub(crate) flaw: &'static str,
     /// How often it appeared.
-    pub(crate) seen: Seen,
+    pub(crate) seen: FlawCount,
     /// The fix, which the next rung has.
     pub(crate) fixed_by: &'static str,
     /// How often the flaw appeared with the fix, under the same schedule.
-    pub(crate) seen_then: Seen,
+    pub(crate) seen_after_fix: FlawCount,
 }
 
 /// The results of all rungs.
@@ -56,10 +56,10 @@ pub(crate) struct Ladder {
 
 impl Ladder {
     /// Whether every flaw appeared in every trial, and never with its fix.
-    pub(crate) fn is_as_told(&self) -> bool {
+    pub(crate) fn is_as_expected(&self) -> bool {
         self.rows
             .iter()
-            .all(|row| row.seen.times == row.seen.of && row.seen_then.times == 0)
+            .all(|row| row.seen.times == row.seen.of && row.seen_after_fix.times == 0)
     }
 }
 
@@ -71,7 +71,7 @@ impl fmt::Display for Row {
             f,
             "    fixed by {:<51} {:>8}",
             self.fixed_by,
-            self.seen_then.to_string()
+            self.seen_after_fix.to_string()
         )
     }
 }

@@ -9,14 +9,14 @@ use redis::cmd;
 use testkit::RedisServer;
 
 use super::client::Client;
-use super::table::Seen;
+use super::table::FlawCount;
 
 /// A ttl that expires during a trial.
-pub(crate) const SHORT: Duration = Duration::from_millis(100);
+pub(crate) const SHORT_TTL: Duration = Duration::from_millis(100);
 /// A ttl that does not expire during a trial.
-pub(crate) const LONG: Duration = Duration::from_secs(30);
+pub(crate) const LONG_TTL: Duration = Duration::from_secs(30);
 /// How long a lock node may take to answer.
-pub(crate) const PATIENT: Duration = Duration::from_secs(2);
+pub(crate) const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The number of trials of each schedule. Schedules are deterministic, and these trials show it.
 const TRIALS: usize = 20;
@@ -64,26 +64,36 @@ impl World {
 
     /// Runs many trials of a schedule at once, each with its own key. The schedule returns whether
     /// the flaw appeared.
-    pub(crate) async fn trials<F>(&self, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
+    pub(crate) async fn trials<F>(
+        &self,
+        schedule: impl Fn(String) -> F,
+    ) -> anyhow::Result<FlawCount>
     where
         F: Future<Output = anyhow::Result<bool>>,
     {
-        self.run(TRIALS, schedule).await
+        self.run_trials(TRIALS, schedule).await
     }
 
     /// Runs a few trials.
-    pub(crate) async fn few_trials<F>(&self, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
+    pub(crate) async fn few_trials<F>(
+        &self,
+        schedule: impl Fn(String) -> F,
+    ) -> anyhow::Result<FlawCount>
     where
         F: Future<Output = anyhow::Result<bool>>,
     {
-        self.run(FEW_TRIALS, schedule).await
+        self.run_trials(FEW_TRIALS, schedule).await
     }
 
-    async fn run<F>(&self, trials: usize, schedule: impl Fn(String) -> F) -> anyhow::Result<Seen>
+    async fn run_trials<F>(
+        &self,
+        trials: usize,
+        schedule: impl Fn(String) -> F,
+    ) -> anyhow::Result<FlawCount>
     where
         F: Future<Output = anyhow::Result<bool>>,
     {
-        let mut seen = Seen::none_of(trials);
+        let mut seen = FlawCount::none_of(trials);
         for showed in try_join_all((0..trials).map(|_| schedule(self.key()))).await? {
             seen.count(showed);
         }
@@ -94,7 +104,7 @@ impl World {
     pub(crate) async fn expire(&self, key: &str) -> anyhow::Result<()> {
         self.client()
             .await?
-            .ask(cmd("PEXPIRE").arg(key).arg(0))
+            .send(cmd("PEXPIRE").arg(key).arg(0))
             .await
     }
 }

@@ -7,13 +7,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 /// How often a request is sent before the caller gets the error.
-const ATTEMPTS: u32 = 20;
+const MAX_ATTEMPTS: u32 = 20;
 
 /// How long a cart is held, in seconds.
-const CART_TIME: u32 = 15 * 60;
+const CART_HOLD_SECONDS: u32 = 15 * 60;
 
 /// How long a cart is held while its payment is pending, in seconds.
-const PENDING_TIME: u32 = 7 * 24 * 60 * 60;
+const PENDING_HOLD_SECONDS: u32 = 7 * 24 * 60 * 60;
 
 /// A SKU and a quantity for each line.
 pub(crate) type Cart = [(String, u64)];
@@ -63,20 +63,20 @@ impl Checkout {
     /// Holds a cart for 15 minutes. `revision` must be new for each call, even if the cart is the
     /// same.
     pub(crate) fn set_cart(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
-        self.hold(order, revision, cart, CART_TIME)
+        self.hold(order, revision, cart, CART_HOLD_SECONDS)
     }
 
     /// Handles a notice that the payment of `cart` is pending, such as a bank transfer. Holds the
     /// cart for a week.
     pub(crate) fn pending(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
-        if lines(cart).is_empty() {
+        if stocked_lines(cart).is_empty() {
             return Ok(Held::Yes);
         }
         let id = format!("{order}-extend-{revision}");
-        let body = json!({"request_id": id, "expires_in": PENDING_TIME});
+        let body = json!({"request_id": id, "expires_in": PENDING_HOLD_SECONDS});
         match self.post(&format!("orders/{order}/extend"), &body)? {
             (409, response) if response["code"] == "hold_expired" && !was_paid(&response) => {
-                self.hold(order, revision, cart, PENDING_TIME)
+                self.hold(order, revision, cart, PENDING_HOLD_SECONDS)
             }
             // Any other 409 means that the notice is late: the order was paid, emptied or
             // cancelled.
@@ -92,7 +92,7 @@ impl Checkout {
     /// `cart` must be stored with the payment, and stay as it was even if the order is changed
     /// later.
     pub(crate) fn pay(&self, order: &str, payment: &str, cart: &Cart) -> Result<Payment> {
-        let lines = lines(cart);
+        let lines = stocked_lines(cart);
         if lines.is_empty() {
             return Ok(Payment::Keep);
         }
@@ -118,7 +118,7 @@ impl Checkout {
         cart: &Cart,
         refund: Refund,
     ) -> Result<()> {
-        if refund.refunded < refund.paid || lines(cart).is_empty() {
+        if refund.refunded < refund.paid || stocked_lines(cart).is_empty() {
             return Ok(());
         }
         match self.pay(order, payment, cart)? {
@@ -141,7 +141,7 @@ impl Checkout {
     ) -> Result<Held> {
         let mut operations = Vec::new();
         for (operation, cart) in [("release", removed), ("lock", added), ("reserve", added)] {
-            for mut line in lines(cart) {
+            for mut line in stocked_lines(cart) {
                 line["operation"] = operation.into();
                 line["order_id"] = order.into();
                 operations.push(line);
@@ -153,7 +153,7 @@ impl Checkout {
         let id = format!("{order}-change-{number}");
         let body = json!({"request_id": id, "operations": operations});
         let (status, response) = self.post("operations", &body)?;
-        held(status, &response)
+        parse_lock_response(status, &response)
     }
 
     /// Ends an order for good, paid or not. The customer's next cart needs a new order id.
@@ -167,7 +167,7 @@ impl Checkout {
 
     fn hold(&self, order: &str, revision: u32, cart: &Cart, seconds: u32) -> Result<Held> {
         let id = format!("{order}-cart-{revision}");
-        let lines = lines(cart);
+        let lines = stocked_lines(cart);
         if lines.is_empty() {
             // Unlike a cancellation, this leaves paid units alone. 409 means that nothing was
             // locked.
@@ -180,7 +180,7 @@ impl Checkout {
         let body =
             json!({"request_id": id, "replace": true, "expires_in": seconds, "lines": lines});
         let (status, response) = self.post(&format!("orders/{order}/lock"), &body)?;
-        held(status, &response)
+        parse_lock_response(status, &response)
     }
 
     /// Sends a request until it has a definite response. Its id makes that safe.
@@ -193,7 +193,7 @@ impl Checkout {
                 status => Ok((status, response.body_mut().read_json()?)),
             }
         };
-        for attempt in 1..ATTEMPTS {
+        for attempt in 1..MAX_ATTEMPTS {
             if let Ok(response) = send() {
                 return Ok(response);
             }
@@ -211,7 +211,7 @@ fn has_stock(sku: &str) -> bool {
 
 /// Returns the lines that have stock. They are sorted, so that each notice of a payment gives the
 /// same request.
-fn lines(cart: &Cart) -> Vec<Value> {
+fn stocked_lines(cart: &Cart) -> Vec<Value> {
     let mut cart = cart.to_vec();
     cart.retain(|(sku, _)| has_stock(sku));
     cart.sort();
@@ -220,7 +220,7 @@ fn lines(cart: &Cart) -> Vec<Value> {
 }
 
 /// Reads the response to a request that locks units.
-fn held(status: u16, response: &Value) -> Result<Held> {
+fn parse_lock_response(status: u16, response: &Value) -> Result<Held> {
     match (
         status,
         response["sku"].as_str(),

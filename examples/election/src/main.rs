@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use redlock::{LockState, Redlock, RunError};
 
 /// After a leader has died, there is no leader for this time.
-const TTL: Duration = Duration::from_secs(2);
+const LEADER_TTL: Duration = Duration::from_secs(2);
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
@@ -23,11 +23,11 @@ async fn main() -> anyhow::Result<()> {
     let redlock = Redlock::builder()
         .nodes([nodes])
         .owner(&name)
-        .ttl(TTL)
-        .max_ttl(TTL)
+        .ttl(LEADER_TTL)
+        .max_ttl(LEADER_TTL)
         .build()?;
 
-    tokio::spawn(follow(redlock.clone()));
+    tokio::spawn(print_leader_changes(redlock.clone()));
     loop {
         // Waits until there is no other leader. If the lock is lost, the work stops.
         let campaign = redlock.lock("leader").wait(None);
@@ -50,7 +50,7 @@ async fn lead(name: &str, token: u64) {
 }
 
 /// Prints the leader each time that it changes. This is a hint: only the lock proves who leads.
-async fn follow(redlock: Redlock) {
+async fn print_leader_changes(redlock: Redlock) {
     let mut leader = redlock.watch("leader");
     loop {
         match leader.changed().await {

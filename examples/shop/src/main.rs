@@ -21,11 +21,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let mut buyers = JoinSet::new();
     for buyer in 1..=20 {
-        buyers.spawn(place(inventory.clone(), format!("order-{buyer}")));
+        buyers.spawn(place_order(inventory.clone(), format!("order-{buyer}")));
     }
     let mut placed = Vec::new();
-    for outcome in buyers.join_all().await {
-        placed.extend(outcome?);
+    for result in buyers.join_all().await {
+        placed.extend(result?);
     }
     println!("{} of 20 orders were placed", placed.len());
 
@@ -50,7 +50,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 /// Places an order. Returns its id, or `None` if an article is sold out.
-async fn place(inventory: Inventory, id: String) -> Result<Option<String>, Error> {
+async fn place_order(inventory: Inventory, id: String) -> Result<Option<String>, Error> {
     let lock = inventory.order(&id).lock([("MUG", 1), ("TEE-M", 1)]);
     let lock = lock
         .expires_in(TIME_TO_PAY)

@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use tokio::{join, try_join};
 
 use crate::account::{Account, Tokens};
-use crate::scene::{Outcome, Scene, Worker};
+use crate::scene::{Scene, SceneResult, Worker};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -32,33 +32,33 @@ async fn main() -> Result {
     println!("1. Three workers read and write the balance at the same time");
     let scene = Scene::new("no lock");
     no_lock(&scene.account).await;
-    scene.end(Outcome::Overwritten { lost: 200 })?;
+    scene.end(SceneResult::Overwritten { lost: 200 })?;
 
     println!("2. The same, while two of the five nodes fail");
     let scene = Scene::new("with the lock");
     failing_nodes(&scene).await?;
-    scene.end(Outcome::Correct { deposits: 300 })?;
+    scene.end(SceneResult::Correct { deposits: 300 })?;
 
     println!("3. Worker A crashes while it holds a lease of 10 s");
     let scene = Scene::new("with the lock");
     crashed_holder(&scene).await?;
-    scene.end(Outcome::Correct { deposits: 1 })?;
+    scene.end(SceneResult::Correct { deposits: 1 })?;
 
     println!("4. Three nodes restart empty while A holds the lock");
     let scene = Scene::new("restart guard off").with_restart_guard(RestartGuard::Off);
     restarted_nodes(&scene).await?;
-    scene.end(Outcome::TwoHolders { lost: 1 })?;
+    scene.end(SceneResult::TwoHolders { lost: 1 })?;
     let scene = Scene::new("restart guard on");
     restarted_nodes(&scene).await?;
-    scene.end(Outcome::Correct { deposits: 2 })?;
+    scene.end(SceneResult::Correct { deposits: 2 })?;
 
     println!("5. A is paused for 15 s between its read and its write");
     let scene = Scene::new("token not checked");
     paused_holder(&scene).await?;
-    scene.end(Outcome::Overwritten { lost: 1 })?;
+    scene.end(SceneResult::Overwritten { lost: 1 })?;
     let scene = Scene::new("token checked").with_tokens(Tokens::Checked);
     paused_holder(&scene).await?;
-    scene.end(Outcome::Correct { deposits: 2 })
+    scene.end(SceneResult::Correct { deposits: 2 })
 }
 
 /// Act 1. The workers read the same balance, and overwrite each other's deposits.
@@ -90,7 +90,7 @@ async fn failing_nodes(scene: &Scene) -> Result {
         for worker in [&a, &b, &c] {
             worker.cut_off_from(1);
         }
-        scene.say("one node dies, and another hangs");
+        scene.print_event("one node dies, and another hangs");
         Ok(())
     };
     try_join!(work(&a), work(&b), work(&c), fail)?;
@@ -142,9 +142,9 @@ async fn paused_holder(scene: &Scene) -> Result {
         let is_accepted = deposit(scene, &guard_of_a, 15 * SECOND).await;
         a.reconnect();
         if is_accepted {
-            scene.say("A wakes up, and overwrites B's deposit");
+            scene.print_event("A wakes up, and overwrites B's deposit");
         } else {
-            scene.say("A wakes up, is rejected, and locks again");
+            scene.print_event("A wakes up, is rejected, and locks again");
         }
         Ok(is_accepted)
     };
@@ -171,9 +171,9 @@ async fn deposit_of_b(scene: &Scene, b: &Worker, guard_of_a: &Guard) -> Result {
     let guard = b.redlock.lock("account").await?;
     if guard_of_a.is_valid() {
         scene.note_two_holders();
-        scene.say("B gets the lock too: TWO HOLDERS");
+        scene.print_event("B gets the lock too: TWO HOLDERS");
     } else {
-        scene.say("A's lease is over, and B gets the lock");
+        scene.print_event("A's lease is over, and B gets the lock");
     }
     deposit(scene, &guard, SLOW_WORK).await;
     Ok(guard.release().await?)

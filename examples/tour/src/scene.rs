@@ -28,7 +28,7 @@ pub struct Worker {
 
 /// How a scene ends.
 #[derive(Debug, PartialEq)]
-pub enum Outcome {
+pub enum SceneResult {
     /// The balance has all deposits.
     Correct { deposits: u32 },
     /// Deposits are missing, because a worker wrote without a valid lease.
@@ -79,30 +79,30 @@ impl Scene {
     }
 
     /// Prints a line of the timeline.
-    pub fn say(&self, event: &str) {
+    pub fn print_event(&self, event: &str) {
         let seconds = self.start.elapsed().as_secs();
         println!("   {:<18}{seconds:>3} s  {event}", self.label.take());
     }
 
     /// Prints the measured outcome. Fails if it is not the expected one.
-    pub fn end(self, expected: Outcome) -> Result {
+    pub fn end(self, expected: SceneResult) -> Result {
         let deposits = self.account.deposits.get();
         let balance = self.account.balance.get();
         let lost = deposits - balance;
-        let verdict = match lost {
+        let summary = match lost {
             0 => "correct".to_owned(),
             _ => format!("{lost} LOST"),
         };
-        self.say(&format!(
-            "deposits {deposits}, balance {balance}: {verdict}"
+        self.print_event(&format!(
+            "deposits {deposits}, balance {balance}: {summary}"
         ));
-        let outcome = match lost {
-            _ if self.had_two_holders.get() => Outcome::TwoHolders { lost },
-            0 => Outcome::Correct { deposits },
-            _ => Outcome::Overwritten { lost },
+        let result = match lost {
+            _ if self.had_two_holders.get() => SceneResult::TwoHolders { lost },
+            0 => SceneResult::Correct { deposits },
+            _ => SceneResult::Overwritten { lost },
         };
-        if outcome != expected {
-            return Err(format!("expected {expected:?}, but measured {outcome:?}").into());
+        if result != expected {
+            return Err(format!("expected {expected:?}, but measured {result:?}").into());
         }
         Ok(())
     }

@@ -45,7 +45,7 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn pay(State(redlock): State<Redlock>, Path(id): Path<u64>) -> Result<String, Failure> {
+async fn pay(State(redlock): State<Redlock>, Path(id): Path<u64>) -> Result<String, ApiError> {
     let guard = redlock.try_lock(format!("order:{id}")).await?;
     sleep(SECOND / 2).await; // stands for the payment, which checks `guard.fence()`
     guard.release().await?;
@@ -78,15 +78,15 @@ async fn lead(redlock: Redlock) {
 }
 
 /// `LockError` and `ReleaseError` both convert into `RunError`.
-struct Failure(RunError);
+struct ApiError(RunError);
 
-impl<E: Into<RunError>> From<E> for Failure {
+impl<E: Into<RunError>> From<E> for ApiError {
     fn from(error: E) -> Self {
         Self(error.into())
     }
 }
 
-impl IntoResponse for Failure {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         if self.0.is_contended() {
             return StatusCode::CONFLICT.into_response();

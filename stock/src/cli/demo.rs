@@ -4,20 +4,20 @@
 //! The demo compares what buyers were told with the database. So it notices units that were sold
 //! twice or lost.
 //!
-//! Reading order: `stage`, `unprotected`, `sale`, `buyer`, `instances` and `seller`, `crashes` and
-//! `nodes`, `report`.
+//! Reading order: `scenario`, `unprotected`, `sale`, `buyer`, `instances` and `seller`, `crashes`
+//! and `nodes`, `report`.
 
 mod arguments;
-mod article;
 mod buyer;
 mod crashes;
 mod instances;
+mod item;
 mod nodes;
 mod report;
 mod sale;
+mod scenario;
 mod screen;
 mod seller;
-mod stage;
 mod tally;
 mod unprotected;
 mod wrap;
@@ -34,9 +34,9 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::arguments::Demo;
 use self::instances::Instances;
+use self::scenario::Scenario;
 use self::screen::Screen;
-use self::stage::Stage;
-use self::wrap::COLUMNS;
+use self::wrap::TERMINAL_WIDTH;
 use super::output::say;
 use super::serve::LAST_STEPS;
 use super::signals::Signals;
@@ -53,10 +53,10 @@ impl Demo {
     /// If the protected sale cannot begin: an invalid setting, an unreachable database, too few
     /// lock nodes that vote, or an earlier Ctrl-C.
     pub(crate) async fn run(&self, settings: Settings) -> anyhow::Result<ExitCode> {
-        let stop = stop()?;
+        let stop = stop_on_signal()?;
         // Without a configured database, `folder` is the temporary folder of a new SQLite file.
         // Keep it until the demo ends, because dropping it deletes the folder.
-        let (database_url, folder) = database(&settings)?;
+        let (database_url, folder) = choose_database(&settings)?;
         let settings = Settings {
             database_url,
             repository: self.repository.unwrap_or(settings.repository),
@@ -75,7 +75,7 @@ impl Demo {
             None => format!("DEMO-{:06X}-", rand::random_range(0..1_u32 << 24)),
         };
         let screen = Screen::new();
-        let stage = Stage {
+        let scenario = Scenario {
             demo: self,
             service: &service,
             instances: instances.clone(),
@@ -83,22 +83,27 @@ impl Demo {
             prefix: &prefix,
             stop: &stop,
         };
-        let report = stage.play().await;
+        let report = scenario.run().await;
         if let Ok(report) = &report {
-            let end = json!({ "text": report.verdict(), "is_over": true, "sales": report.sales() });
+            let end =
+                json!({ "text": report.conclusion(), "is_over": true, "sales": report.sales() });
             service.show(end).await;
         }
         instances.close().await;
         let instance = service.inventory().instance().clone();
         service.close().await;
         instance.close(LAST_STEPS).await;
-        screen.show("");
+        screen.set_status_line("");
         let report = report?;
         // Keep each sentence on one line in a pipe or a file, so that `grep` finds it.
         let is_terminal = std::io::stdout().is_terminal();
-        let width = if is_terminal { COLUMNS } else { usize::MAX };
-        say(report.text(width))?;
-        Ok(if report.is_right() {
+        let width = if is_terminal {
+            TERMINAL_WIDTH
+        } else {
+            usize::MAX
+        };
+        say(report.render(width))?;
+        Ok(if report.is_correct() {
             ExitCode::SUCCESS
         } else {
             ExitCode::FAILURE
@@ -117,7 +122,7 @@ impl Demo {
 }
 
 /// Cancelled by Ctrl-C or SIGTERM. The second one ends the program at once.
-fn stop() -> anyhow::Result<CancellationToken> {
+fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     let mut signals = Signals::listen()?;
     let stop = CancellationToken::new();
     let stopped = stop.clone();
@@ -146,7 +151,7 @@ async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Res
 }
 
 /// The configured database, or a new SQLite file in a temporary folder.
-fn database(settings: &Settings) -> anyhow::Result<(Option<Secret>, Option<TempDir>)> {
+fn choose_database(settings: &Settings) -> anyhow::Result<(Option<Secret>, Option<TempDir>)> {
     if settings.database_url.is_some() {
         return Ok((settings.database_url.clone(), None));
     }

@@ -4,26 +4,26 @@ use redlock::{NodeInspection, NodeState};
 use serde_json::{Value, json};
 
 use crate::options;
-use crate::output::{self, Failure, Output};
-use crate::settings::Urls;
+use crate::output::{self, FatalError, Output};
+use crate::settings::NodeUrls;
 use crate::status::OK;
-use crate::summary::{Data, Summary, require_quorum};
+use crate::summary::{DataVisibility, LockSummary, require_quorum};
 
-pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Result<u8, Failure> {
-    let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
+pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Result<u8, FatalError> {
+    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
     let resource = &options.resource;
-    let data = Data::of(options.include_data);
-    let (summary, inspection) = Summary::read(&redlock, resource, data).await?;
+    let data = DataVisibility::from_flag(options.include_data);
+    let (summary, inspection) = LockSummary::read(&redlock, resource, data).await?;
     let nodes = || inspection.nodes.iter();
-    output.result(
+    output.print_result(
         || {
-            let lines: Vec<_> = nodes().map(|it| line(it, data)).collect();
+            let lines: Vec<_> = nodes().map(|node| node_line(node, data)).collect();
             format!("{resource}: {summary}\n{}", lines.join("\n"))
         },
         || {
-            let mut value = object(&summary);
+            let mut value = summary_json(&summary);
             value["resource"] = json!(resource);
-            value["nodes"] = nodes().map(|it| node(it, data)).collect();
+            value["nodes"] = nodes().map(|node| node_json(node, data)).collect();
             value
         },
     )?;
@@ -31,45 +31,45 @@ pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Resul
     Ok(OK)
 }
 
-fn object(summary: &Summary) -> Value {
+fn summary_json(summary: &LockSummary) -> Value {
     let mut object = json!({ "state": "held", "holder": null, "readers": [], "held_slots": [] });
     match summary {
-        Summary::Held { value, readers, .. } => {
-            object["holder"] = json!(output::value(value));
+        LockSummary::Held { value, readers, .. } => {
+            object["holder"] = json!(output::escape_value(value));
             object["readers"] = json!(readers);
         }
-        Summary::Data => {}
-        Summary::Free { slots, .. } => {
+        LockSummary::NeverExpires => {}
+        LockSummary::Free { slots, .. } => {
             object["state"] = json!("free");
             object["held_slots"] = json!(slots);
         }
-        Summary::Unknown { .. } => object["state"] = json!("unknown"),
+        LockSummary::Unknown { .. } => object["state"] = json!("unknown"),
     }
     object
 }
 
-fn line(node: &NodeInspection, data: Data) -> String {
+fn node_line(node: &NodeInspection, data: DataVisibility) -> String {
     match &node.state {
-        NodeState::Held { value, .. } if data == Data::Show && node.state.is_data() => {
-            format!("{node}: {}", output::value(value))
+        NodeState::Held { value, .. } if data == DataVisibility::Show && node.state.is_data() => {
+            format!("{node}: {}", output::escape_value(value))
         }
         _ => node.to_string(),
     }
 }
 
-fn node(node: &NodeInspection, data: Data) -> Value {
-    let is_shown = data == Data::Show || !node.state.is_data();
+fn node_json(node: &NodeInspection, data: DataVisibility) -> Value {
+    let is_shown = data == DataVisibility::Show || !node.state.is_data();
     match &node.state {
         NodeState::Held {
             value, remaining, ..
         } => json!({
             "node": node.node,
             "state": "held",
-            "value": is_shown.then(|| output::value(value)),
+            "value": is_shown.then(|| output::escape_value(value)),
             "remaining_ms": remaining.map(output::millis),
         }),
         NodeState::Error(failure) => {
-            let mut value = output::node_failure(failure);
+            let mut value = output::node_failure_json(failure);
             value["state"] = json!("error");
             value
         }

@@ -5,26 +5,26 @@ use redlock::{ListError, ListedLock, Listing};
 use serde_json::{Value, json};
 
 use crate::options;
-use crate::output::{self, Failure, Output};
-use crate::settings::Urls;
+use crate::output::{self, FatalError, Output};
+use crate::settings::NodeUrls;
 use crate::status::OK;
 
-pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, Failure> {
-    let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
+pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, FatalError> {
+    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
     let prefix = options.prefix.as_deref().unwrap_or_default();
     let listing = redlock.list(prefix).await.map_err(|error| match &error {
         ListError::Unavailable { nodes, .. } => {
-            Failure::unavailable(error.to_string()).with_nodes(nodes)
+            FatalError::unavailable(error.to_string()).with_nodes(nodes)
         }
-        _ => Failure::usage(error.to_string()),
+        _ => FatalError::usage(error.to_string()),
     })?;
     for failure in &listing.failures {
         output.warn(&format!("failed to scan a node: {failure}"));
     }
     let lines = if options.nodes.json {
-        vec![object(prefix, &listing).to_string()]
+        vec![listing_json(prefix, &listing).to_string()]
     } else {
-        lines(&listing)
+        listing_lines(&listing)
     };
     for line in lines {
         output::print(format!("{line}\n").as_bytes())?;
@@ -32,19 +32,19 @@ pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, 
     Ok(OK)
 }
 
-fn lines(listing: &Listing) -> Vec<String> {
+fn listing_lines(listing: &Listing) -> Vec<String> {
     let held = listing.locks.iter().map(|lock| {
-        let name = output::name(&lock.name);
-        let left = output::shown(lock.remaining);
+        let name = output::escape_name(&lock.name);
+        let left = output::format_seconds(lock.remaining);
         let holder = holder_in_words(&lock.owner);
         format!("{name}: held by {holder}; lease ends in {left}")
     });
     let unknown = listing.unknown.iter();
-    let unknown = unknown.map(|name| format!("{}: unknown", output::name(name)));
+    let unknown = unknown.map(|name| format!("{}: unknown", output::escape_name(name)));
     held.chain(unknown).collect()
 }
 
-fn object(prefix: &str, listing: &Listing) -> Value {
+fn listing_json(prefix: &str, listing: &Listing) -> Value {
     let lock = |lock: &ListedLock| {
         json!({
             "resource": lock.name,
@@ -56,6 +56,6 @@ fn object(prefix: &str, listing: &Listing) -> Value {
         "prefix": prefix,
         "locks": listing.locks.iter().map(lock).collect::<Value>(),
         "unknown": listing.unknown,
-        "failures": listing.failures.iter().map(output::node_failure).collect::<Value>(),
+        "failures": listing.failures.iter().map(output::node_failure_json).collect::<Value>(),
     })
 }

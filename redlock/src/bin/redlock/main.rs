@@ -29,47 +29,51 @@ use clap::{CommandFactory as _, Parser as _};
 use clap_complete::Shell;
 
 use crate::options::{Cli, Command};
-use crate::output::{Failure, Output};
+use crate::output::{FatalError, Output};
 use crate::run::watchdog;
-use crate::status::{OK, SYSTEM, USAGE};
+use crate::status::{OK, SYSTEM_ERROR, USAGE_ERROR};
 
 fn main() -> ExitCode {
-    let words: Vec<_> = std::env::args_os().skip(1).collect();
-    if let [first, input] = &words[..]
-        && first == watchdog::ARGUMENT
+    let args: Vec<_> = std::env::args_os().skip(1).collect();
+    if let [first, input] = &args[..]
+        && first == watchdog::WATCHDOG_FLAG
         && let Some(input) = input.to_str().and_then(|number| number.parse().ok())
     {
         // This process was started as the watchdog, the helper of `redlock run` that kills the job
         // if the lease runs out. Print no error here, because the parent `redlock` process reports
         // it if the watchdog dies.
-        let served = runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input)));
-        return ExitCode::from(served.map_or(SYSTEM, |()| OK));
+        let served = build_runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input)));
+        return ExitCode::from(served.map_or(SYSTEM_ERROR, |()| OK));
     }
     let mut cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(error) => return misused(&usage::with_advice(error, &words)),
+        Err(error) => return report_parse_error(&usage::with_advice(error, &args)),
     };
-    let output = Output::new(cli.command.nodes_mut().is_some_and(|nodes| nodes.json));
-    exit_code(execute(&mut cli.command, output), output)
+    let output = Output::new(
+        cli.command
+            .node_options_mut()
+            .is_some_and(|nodes| nodes.json),
+    );
+    report_result(run_subcommand(&mut cli.command, output), output)
 }
 
-fn exit_code(result: Result<u8, Failure>, output: Output) -> ExitCode {
-    ExitCode::from(result.unwrap_or_else(|failure| output.failure(&failure)))
+fn report_result(result: Result<u8, FatalError>, output: Output) -> ExitCode {
+    ExitCode::from(result.unwrap_or_else(|error| output.print_error(&error)))
 }
 
 /// Returns a runtime with one thread, because no subcommand needs more.
-fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+fn build_runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
 }
 
-fn execute(command: &mut Command, output: Output) -> Result<u8, Failure> {
-    if let Some(nodes) = command.nodes_mut() {
+fn run_subcommand(command: &mut Command, output: Output) -> Result<u8, FatalError> {
+    if let Some(nodes) = command.node_options_mut() {
         settings::read_max_ttl(nodes)?;
     }
-    let runtime =
-        runtime().map_err(|error| Failure::system("failed to start the async runtime", &error))?;
+    let runtime = build_runtime()
+        .map_err(|error| FatalError::system("failed to start the async runtime", &error))?;
     runtime.block_on(async {
         match &*command {
             Command::Run(options) => run::run(options, output).await,
@@ -78,12 +82,12 @@ fn execute(command: &mut Command, output: Output) -> Result<u8, Failure> {
             Command::Watch(options) => watch::watch(options).await,
             Command::Release(options) => release::release(options, output).await,
             Command::Preflight(options) => preflight::preflight(options, output).await,
-            Command::Completions { shell } => completions(*shell),
+            Command::Completions { shell } => print_completions(*shell),
         }
     })
 }
 
-fn completions(shell: Shell) -> Result<u8, Failure> {
+fn print_completions(shell: Shell) -> Result<u8, FatalError> {
     // Generate the script into a buffer, because clap would panic if a write to standard output
     // failed.
     let mut script = Vec::new();
@@ -93,20 +97,20 @@ fn completions(shell: Shell) -> Result<u8, Failure> {
 
 /// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not
 /// with clap's 2, because a command under the lock may return 2 itself.
-fn misused(error: &clap::Error) -> ExitCode {
+fn report_parse_error(error: &clap::Error) -> ExitCode {
     if matches!(
         error.kind(),
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
     ) {
-        let printed = output::printed(error.print());
-        return exit_code(printed.map(|()| OK), Output::new(false));
+        let printed = output::flush_stdout(error.print());
+        return report_result(printed.map(|()| OK), Output::new(false));
     }
     let plain = error.to_string();
-    let message = without_secrets(&plain);
+    let message = redact_secrets(&plain);
     // Look for `--json` only before `--`. Later arguments belong to the user's command.
-    let mut ours = std::env::args_os().take_while(|word| word != "--");
-    if ours.any(|word| word == "--json") {
-        Output::new(true).failure(&Failure::usage(
+    let mut ours = std::env::args_os().take_while(|arg| arg != "--");
+    if ours.any(|arg| arg == "--json") {
+        Output::new(true).print_error(&FatalError::usage(
             message.trim_start_matches("error: ").trim_end(),
         ));
     } else if message == plain {
@@ -115,27 +119,25 @@ fn misused(error: &clap::Error) -> ExitCode {
     } else {
         let _ = write!(std::io::stderr(), "{message}");
     }
-    ExitCode::from(USAGE)
+    ExitCode::from(USAGE_ERROR)
 }
 
 /// Hides our arguments in `message` that may be URLs with a password. Replaces a message with PEM
 /// text, because clap may echo any part of a private key.
-fn without_secrets(message: &str) -> String {
+fn redact_secrets(message: &str) -> String {
     if settings::is_pem(message) {
         return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"
             .to_owned();
     }
-    let words = std::env::args_os()
+    let args = std::env::args_os()
         .skip(1)
-        .map(|word| word.to_string_lossy().into_owned());
-    words.filter(|word| settings::may_have_password(word)).fold(
-        message.to_owned(),
-        |message, word| {
-            let value = word
+        .map(|arg| arg.to_string_lossy().into_owned());
+    args.filter(|arg| settings::may_have_password(arg))
+        .fold(message.to_owned(), |message, arg| {
+            let value = arg
                 .strip_prefix("--")
                 .and_then(|option| option.split_once('='))
-                .map_or(&*word, |(_, value)| value);
+                .map_or(&*arg, |(_, value)| value);
             message.replace(value, "***")
-        },
-    )
+        })
 }

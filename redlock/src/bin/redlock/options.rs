@@ -10,8 +10,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use redlock::RestartGuard;
 
-pub(crate) use self::values::{Wait, flag_value, restart_guard, time};
-use self::values::{slots, wait};
+pub(crate) use self::values::{Wait, format_flag_time, parse_restart_guard, parse_time};
+use self::values::{parse_slots, parse_wait};
 
 /// The library's default.
 const MAX_TTL: Duration = Duration::from_secs(10);
@@ -43,7 +43,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// Returns the options that all subcommands with nodes have.
-    pub(crate) fn nodes_mut(&mut self) -> Option<&mut NodeOptions> {
+    pub(crate) fn node_options_mut(&mut self) -> Option<&mut NodeOptions> {
         match self {
             Self::Run(run) => Some(&mut run.nodes),
             Self::Inspect(inspect) => Some(&mut inspect.nodes),
@@ -95,18 +95,18 @@ pub(crate) struct Run {
     resources: Vec<String>,
     /// Let this many commands (1 to 64) run at once, each locking one of NAME:0, NAME:1 and so on.
     /// The lock counts as held when every slot is taken.
-    #[arg(long, value_parser = slots, value_name = "COUNT", allow_negative_numbers = true)]
+    #[arg(long, value_parser = parse_slots, value_name = "COUNT", allow_negative_numbers = true)]
     pub(crate) slots: Option<usize>,
     /// Share the lock with other readers. Runs without this flag are writers, which take priority
     /// over new readers.
     #[arg(long, short, conflicts_with = "slots")]
     pub(crate) shared: bool,
     /// How long the lock lasts if redlock is killed (the lease time).
-    #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
+    #[arg(long, default_value = "10s", value_parser = parse_time, value_name = "TIME")]
     pub(crate) ttl: Duration,
     /// How long to wait for the lock: a time, 0 (do not wait) or forever. The default outlasts the
     /// restart guard [default: about 16s].
-    #[arg(long, value_parser = wait, value_name = "TIME")]
+    #[arg(long, value_parser = parse_wait, value_name = "TIME")]
     pub(crate) wait: Option<Wait>,
     /// Whether to wait for a held lock, or skip the command and exit with 0 immediately. With
     /// skip, `--wait` still applies if nodes are unreachable or hosts tie.
@@ -114,15 +114,15 @@ pub(crate) struct Run {
     pub(crate) if_held: IfHeld,
     /// Keep the lock at least this long, even if the command finishes sooner or the host crashes.
     /// At most a week, or --max-ttl with --shared.
-    #[arg(long, default_value = "0", value_parser = time, value_name = "TIME")]
+    #[arg(long, default_value = "0", value_parser = parse_time, value_name = "TIME")]
     pub(crate) at_least: Duration,
     /// Terminate the command after this long, as if the lock were lost, and release the lock once
     /// it has exited [default: unlimited].
-    #[arg(long, value_parser = time, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) max_hold: Option<Duration>,
     /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills immediately. Capped at half
     /// the ttl if the lock cannot be renewed [default: 3s].
-    #[arg(long, value_parser = time, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) grace: Option<Duration>,
     /// Send SIGTERM and forwarded signals to the whole job, or to the command first and its
     /// descendants once it has exited. SIGKILL always reaches every process.
@@ -150,8 +150,9 @@ impl Run {
     }
 
     /// Returns the ttl of the lease. As in the library, it covers `--at-least` up to `--max-ttl`.
-    pub(crate) fn lease_time(&self) -> Duration {
-        self.ttl.max(self.at_least.min(self.nodes.longest_lease()))
+    pub(crate) fn effective_ttl(&self) -> Duration {
+        self.ttl
+            .max(self.at_least.min(self.nodes.max_ttl_or_default()))
     }
 }
 
@@ -263,18 +264,18 @@ pub(crate) struct NodeOptions {
     )]
     pub(crate) key_prefix: String,
     /// How long to wait for a node to respond. Connecting may take up to two seconds longer.
-    #[arg(long, default_value = "500ms", value_parser = time, value_name = "TIME")]
+    #[arg(long, default_value = "500ms", value_parser = parse_time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
     /// The longest lease that any client uses. All clients must agree, so prefer setting
     /// REDLOCK_MAX_TTL [default: 10s].
-    #[arg(long, value_parser = time, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
     /// How long a restarted node is kept from voting: max-ttl, off, or a number of seconds
     /// [default: REDLOCK_RESTART_GUARD, else max-ttl].
-    #[arg(long, value_parser = restart_guard, value_name = "GUARD")]
+    #[arg(long, value_parser = parse_restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
     /// How long nodes keep a name's last fencing token, which takes up memory [default: 24h].
-    #[arg(long, value_parser = time, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) remember_tokens: Option<Duration>,
     /// PEM file of the CAs to trust for rediss:// nodes, instead of the system's.
     #[arg(long, value_name = "FILE")]
@@ -300,14 +301,14 @@ pub(crate) struct NodeOptions {
 
 impl NodeOptions {
     /// Returns `--max-ttl`, or its default.
-    pub(crate) fn longest_lease(&self) -> Duration {
+    pub(crate) fn max_ttl_or_default(&self) -> Duration {
         self.max_ttl.unwrap_or(MAX_TTL)
     }
 }
 
 /// Returns advice on the flags that allow a lease of `ttl`, if the longest one is `max_ttl`.
-pub(crate) fn flags_for_ttl(ttl: Duration, max_ttl: Duration) -> String {
-    let time = flag_value(ttl);
+pub(crate) fn suggest_ttl_flags(ttl: Duration, max_ttl: Duration) -> String {
+    let time = format_flag_time(ttl);
     if ttl <= max_ttl {
         return format!("`--ttl {time}`");
     }

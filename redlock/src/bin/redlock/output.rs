@@ -10,15 +10,18 @@ use std::time::Duration;
 use redlock::{Cause, LockError, LossReason, NodeFailure, TtlProblem};
 use serde_json::{Map, Value, json};
 
-use crate::options::flag_value;
-use crate::status::{CONTENDED, LOST, NOT_FOUND, NOT_STARTABLE, SYSTEM, UNAVAILABLE, USAGE};
+use crate::options::format_flag_time;
+use crate::status::{
+    COMMAND_NOT_FOUND, COMMAND_NOT_STARTABLE, CONTENDED, LOCK_LOST, SYSTEM_ERROR, UNAVAILABLE,
+    USAGE_ERROR,
+};
 
 /// The advice for a command that was written for a shell, or for the `-c` of `flock`.
-pub(crate) const NO_SHELL: &str = "`redlock run` does not use a shell. To run a line of shell code, \
+pub(crate) const NO_SHELL_HINT: &str = "`redlock run` does not use a shell. To run a line of shell code, \
     write `redlock run NAME -- sh -c 'first && second'`";
 
 /// The flag that turns the restart guard off.
-pub(crate) const GUARD_OFF: &str = "--restart-guard off";
+pub(crate) const RESTART_GUARD_OFF_FLAG: &str = "--restart-guard off";
 
 /// Prints results and messages.
 #[derive(Clone, Copy, Debug)]
@@ -33,11 +36,11 @@ impl Output {
     }
 
     /// Prints the result of a subcommand on standard output, as text or JSON.
-    pub(crate) fn result(
+    pub(crate) fn print_result(
         self,
         text: impl FnOnce() -> String,
         value: impl FnOnce() -> Value,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), FatalError> {
         let line = if self.json {
             value().to_string()
         } else {
@@ -48,7 +51,7 @@ impl Output {
 
     /// Prints an event for programs on standard error, because standard output belongs to the
     /// command under the lock.
-    pub(crate) fn event(self, event: &str, mut value: Value) {
+    pub(crate) fn print_event(self, event: &str, mut value: Value) {
         if self.json {
             value["event"] = json!(event);
             stderr::print(&value.to_string());
@@ -58,53 +61,53 @@ impl Output {
     /// Prints a warning.
     pub(crate) fn warn(self, message: &str) {
         if self.json {
-            self.event("warning", json!({ "message": message }));
+            self.print_event("warning", json!({ "message": message }));
         } else {
             stderr::print(&format!("redlock: {message}"));
         }
     }
 
     /// Prints the failure that ends the process, and returns its exit status.
-    pub(crate) fn failure(self, failure: &Failure) -> u8 {
+    pub(crate) fn print_error(self, error: &FatalError) -> u8 {
         if self.json {
-            let mut value = Value::Object(failure.details.clone());
-            value["code"] = json!(failure.code);
-            value["status"] = json!(failure.status);
-            value["message"] = json!(failure.message);
-            self.event("error", value);
+            let mut value = Value::Object(error.details.clone());
+            value["code"] = json!(error.code);
+            value["status"] = json!(error.status);
+            value["message"] = json!(error.message);
+            self.print_event("error", value);
         } else {
-            stderr::print(&format!("redlock: {}", failure.message));
+            stderr::print(&format!("redlock: {}", error.message));
         }
-        failure.status
+        error.status
     }
 }
 
 /// Writes to standard output.
-pub(crate) fn print(bytes: &[u8]) -> Result<(), Failure> {
-    printed(io::stdout().write_all(bytes))
+pub(crate) fn print(bytes: &[u8]) -> Result<(), FatalError> {
+    flush_stdout(io::stdout().write_all(bytes))
 }
 
 /// Flushes standard output after a write. Fails if something is missing, because a script would
 /// take the rest for the whole. A closed pipe is no error: its reader has seen enough.
-pub(crate) fn printed(written: io::Result<()>) -> Result<(), Failure> {
+pub(crate) fn flush_stdout(written: io::Result<()>) -> Result<(), FatalError> {
     match written.and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::system("failed to print the result", &error))
+            Err(FatalError::system("failed to print the result", &error))
         }
         _ => Ok(()),
     }
 }
 
 /// Returns a failed node as JSON.
-pub(crate) fn node_failure(failure: &NodeFailure) -> Value {
-    let mut value = cause(&failure.cause);
+pub(crate) fn node_failure_json(failure: &NodeFailure) -> Value {
+    let mut value = cause_json(&failure.cause);
     value["node"] = json!(failure.node);
     value["detail"] = json!(failure.detail);
     value
 }
 
 /// Returns a cause as JSON: a stable word, and its details.
-pub(crate) fn cause(cause: &Cause) -> Value {
+pub(crate) fn cause_json(cause: &Cause) -> Value {
     let word = match cause {
         Cause::Timeout => "timeout",
         Cause::Refused => "refused",
@@ -129,31 +132,31 @@ pub(crate) fn millis(time: Duration) -> u64 {
 }
 
 /// Returns a lock's value as text. Other clients may write any bytes.
-pub(crate) fn value(bytes: &[u8]) -> String {
+pub(crate) fn escape_value(bytes: &[u8]) -> String {
     bytes.escape_ascii().to_string()
 }
 
 /// Returns a name for one line of a terminal: its control characters are escaped.
-pub(crate) fn name(name: &str) -> String {
-    let mut shown = String::new();
+pub(crate) fn escape_name(name: &str) -> String {
+    let mut escaped = String::new();
     for character in name.chars() {
         if character.is_control() {
-            shown.extend(character.escape_default());
+            escaped.extend(character.escape_default());
         } else {
-            shown.push(character);
+            escaped.push(character);
         }
     }
-    shown
+    escaped
 }
 
 /// Returns a time for people, with one decimal.
-pub(crate) fn shown(time: Duration) -> String {
+pub(crate) fn format_seconds(time: Duration) -> String {
     format!("{:.1} s", time.as_secs_f64())
 }
 
 /// An error that ends the process.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct FatalError {
     /// The exit status.
     pub(crate) status: u8,
     /// A stable word for programs.
@@ -164,7 +167,7 @@ pub(crate) struct Failure {
     pub(crate) details: Map<String, Value>,
 }
 
-impl Failure {
+impl FatalError {
     fn new(status: u8, code: &'static str, message: impl Into<String>) -> Self {
         Self {
             status,
@@ -176,7 +179,7 @@ impl Failure {
 
     /// An option or a variable is invalid.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self::new(USAGE, "usage", message)
+        Self::new(USAGE_ERROR, "usage", message)
     }
 
     /// No quorum of nodes did what was asked.
@@ -190,20 +193,20 @@ impl Failure {
     }
 
     /// The key of `resource` never expires.
-    pub(crate) fn data(resource: &str) -> Self {
+    pub(crate) fn never_expires(resource: &str) -> Self {
         Self::contended(format!(
             "the key of `{resource}` never expires. If it is another library's lock, wait until \
              it is released, because a key prefix or a forced release would break mutual exclusion. \
              If it is data, use --key-prefix to separate locks from data. If it is a forgotten \
              lock, delete it with `redlock release --force --include-data`"
         ))
-        .with("never_expires", json!(true))
+        .with_detail("never_expires", json!(true))
     }
 
     /// The lock was lost. `what` says what happened to the command.
     pub(crate) fn lost(resource: &str, reason: LossReason, what: &str) -> Self {
-        let failure = Self::new(
-            LOST,
+        let fatal = Self::new(
+            LOCK_LOST,
             "lost",
             format!("the lock on `{resource}` was lost: {reason}; {what}"),
         );
@@ -213,23 +216,25 @@ impl Failure {
             LossReason::MaxHold => "max-hold",
             _ => "released",
         };
-        failure.with("reason", json!(word))
+        fatal.with_detail("reason", json!(word))
     }
 
     /// The command could not be started.
     pub(crate) fn not_started(program: &str, error: &io::Error) -> Self {
         use io::ErrorKind::{InvalidFilename, NotFound};
-        let hint = if matches!(error.kind(), NotFound | InvalidFilename) && needs_shell(program) {
-            format!("; {NO_SHELL}")
+        let hint = if matches!(error.kind(), NotFound | InvalidFilename)
+            && looks_like_shell_code(program)
+        {
+            format!("; {NO_SHELL_HINT}")
         } else {
             String::new()
         };
         if error.kind() == NotFound {
             let message = format!("`{program}`: command not found{hint}");
-            return Self::new(NOT_FOUND, "not_found", message);
+            return Self::new(COMMAND_NOT_FOUND, "not_found", message);
         }
         Self::new(
-            NOT_STARTABLE,
+            COMMAND_NOT_STARTABLE,
             "not_startable",
             format!("`{program}` cannot be started: {error}{hint}"),
         )
@@ -237,39 +242,39 @@ impl Failure {
 
     /// The system has rejected a call.
     pub(crate) fn system(what: &str, error: &dyn Display) -> Self {
-        Self::new(SYSTEM, "system", format!("{what}: {error}"))
+        Self::new(SYSTEM_ERROR, "system", format!("{what}: {error}"))
     }
 
     /// Whether the lock was lost for another reason than `--max-hold`.
     pub(crate) fn is_unplanned_loss(&self) -> bool {
-        self.status == LOST && self.details.get("reason") != Some(&json!("max-hold"))
+        self.status == LOCK_LOST && self.details.get("reason") != Some(&json!("max-hold"))
     }
 
     /// Adds a detail for programs.
-    pub(crate) fn with(mut self, name: &str, value: Value) -> Self {
+    pub(crate) fn with_detail(mut self, name: &str, value: Value) -> Self {
         self.details.insert(name.to_owned(), value);
         self
     }
 
     /// Adds the nodes that failed.
     pub(crate) fn with_nodes(self, nodes: &[NodeFailure]) -> Self {
-        self.with("nodes", nodes.iter().map(node_failure).collect())
+        self.with_detail("nodes", nodes.iter().map(node_failure_json).collect())
     }
 }
 
 /// Whether `program` looks like shell code, or like the option that introduces it.
-fn needs_shell(program: &str) -> bool {
+fn looks_like_shell_code(program: &str) -> bool {
     let is_syntax = |letter: char| letter.is_whitespace() || ";&|<>$=*~".contains(letter);
     matches!(program, "-c" | "--command" | "cd") || program.contains(is_syntax)
 }
 
-impl From<LockError> for Failure {
+impl From<LockError> for FatalError {
     fn from(mut error: LockError) -> Self {
-        if let LockError::Unavailable { guard_off, .. } = reason(&mut error) {
-            *guard_off = GUARD_OFF;
+        if let LockError::Unavailable { guard_off, .. } = underlying_error(&mut error) {
+            *guard_off = RESTART_GUARD_OFF_FLAG;
         }
         let message = error.to_string();
-        match &*reason(&mut error) {
+        match &*underlying_error(&mut error) {
             LockError::Contended {
                 resource,
                 retry_after,
@@ -277,14 +282,14 @@ impl From<LockError> for Failure {
                 never_expires,
                 ..
             } => {
-                let failure = if *never_expires {
-                    Self::data(resource)
+                let fatal = if *never_expires {
+                    Self::never_expires(resource)
                 } else {
                     Self::contended(message)
                 };
-                failure
-                    .with("retry_after_ms", json!(millis(*retry_after)))
-                    .with("holder", json!(holder.as_ref().filter(|_| !never_expires)))
+                fatal
+                    .with_detail("retry_after_ms", json!(millis(*retry_after)))
+                    .with_detail("holder", json!(holder.as_ref().filter(|_| !never_expires)))
             }
             LockError::Unavailable { nodes, .. }
                 if nodes.iter().any(|node| node.cause == Cause::WrongType) =>
@@ -303,8 +308,8 @@ impl From<LockError> for Failure {
                 ..
             } => Self::usage(format!(
                 "--at-least: {} is too long: with --shared, at most the --max-ttl of {} is allowed",
-                flag_value(*ttl),
-                flag_value(*max_ttl),
+                format_flag_time(*ttl),
+                format_flag_time(*max_ttl),
             )),
             LockError::InvalidTtl {
                 ttl,
@@ -312,7 +317,7 @@ impl From<LockError> for Failure {
                 ..
             } => Self::usage(format!(
                 "--at-least: {} is too long: at most a week is allowed",
-                flag_value(*ttl),
+                format_flag_time(*ttl),
             )),
             _ => Self::usage(message),
         }
@@ -320,9 +325,9 @@ impl From<LockError> for Failure {
 }
 
 /// Returns the error behind a timeout.
-pub(crate) fn reason(error: &mut LockError) -> &mut LockError {
+pub(crate) fn underlying_error(error: &mut LockError) -> &mut LockError {
     match error {
-        LockError::TimedOut { last, .. } => reason(last),
+        LockError::TimedOut { last, .. } => underlying_error(last),
         other => other,
     }
 }

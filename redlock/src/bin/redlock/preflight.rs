@@ -5,65 +5,72 @@ use redlock::{Cause, NodePreflight, Preflight};
 use serde_json::{Value, json};
 
 use crate::options;
-use crate::output::{self, Failure, Output};
-use crate::settings::Urls;
+use crate::output::{self, FatalError, Output};
+use crate::settings::NodeUrls;
 use crate::status::OK;
 
-const SOME_NAMES: &str = "names outside the Redis user's key patterns cannot be locked; \
+const RESTRICTED_NAMES_MESSAGE: &str = "names outside the Redis user's key patterns cannot be locked; \
     choose a --key-prefix that the user may access";
 
-pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> Result<u8, Failure> {
-    let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
+pub(crate) async fn preflight(
+    options: &options::Preflight,
+    output: Output,
+) -> Result<u8, FatalError> {
+    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
     let mut preflight = redlock.preflight().await;
     let locks_some_names = preflight.has_quorum();
     // With a key prefix, count a node as not voting if the Redis user may lock only some names with
     // that prefix. Without a prefix we cannot tell which names will be locked, and they may all be
     // allowed.
     if !options.nodes.key_prefix.is_empty() {
-        for node in preflight.nodes.iter_mut().filter(|it| it.restricts_names) {
+        for node in preflight
+            .nodes
+            .iter_mut()
+            .filter(|node| node.restricts_names)
+        {
             node.ineligible = Some(Cause::Auth);
         }
     }
     let quorum = preflight.has_quorum();
     let votes = if locks_some_names && !quorum {
-        SOME_NAMES.to_owned()
+        RESTRICTED_NAMES_MESSAGE.to_owned()
     } else {
-        votes(&preflight)
+        describe_votes(&preflight)
     };
-    output.result(
+    output.print_result(
         || {
             if options.verbose {
                 format!("{votes}\n{preflight}")
             } else {
-                summary(&votes, &preflight)
+                short_report(&votes, &preflight)
             }
         },
-        || object(&preflight),
+        || preflight_json(&preflight),
     )?;
     if quorum {
-        strictness(options, &preflight)
+        check_strict(options, &preflight)
     } else if locks_some_names {
-        Err(Failure::unavailable(
+        Err(FatalError::unavailable(
             "no quorum of lock nodes votes on every name",
         ))
     } else {
-        Err(Failure::unavailable("no quorum of lock nodes votes"))
+        Err(FatalError::unavailable("no quorum of lock nodes votes"))
     }
 }
 
 /// Returns the status for nodes that have a quorum.
-fn strictness(options: &options::Preflight, preflight: &Preflight) -> Result<u8, Failure> {
+fn check_strict(options: &options::Preflight, preflight: &Preflight) -> Result<u8, FatalError> {
     if !options.strict || preflight.warnings.is_empty() {
         return Ok(OK);
     }
     let warnings = preflight.joined_warnings();
-    Err(Failure::unavailable(format!(
+    Err(FatalError::unavailable(format!(
         "a quorum of lock nodes votes, but --strict fails on any warning: {warnings}"
     )))
 }
 
 /// What matters: how many nodes vote, and what to fix.
-fn summary(votes: &str, preflight: &Preflight) -> String {
+fn short_report(votes: &str, preflight: &Preflight) -> String {
     let warnings = preflight
         .warnings
         .iter()
@@ -75,7 +82,7 @@ fn summary(votes: &str, preflight: &Preflight) -> String {
         .join("\n")
 }
 
-fn votes(preflight: &Preflight) -> String {
+fn describe_votes(preflight: &Preflight) -> String {
     let votes = preflight.votes();
     let all = votes.nodes();
     let voting = votes.voting();
@@ -87,28 +94,28 @@ fn votes(preflight: &Preflight) -> String {
     }
 }
 
-fn object(preflight: &Preflight) -> Value {
+fn preflight_json(preflight: &Preflight) -> Value {
     json!({
         "quorum": preflight.has_quorum(),
-        "nodes": preflight.nodes.iter().map(node).collect::<Value>(),
+        "nodes": preflight.nodes.iter().map(node_json).collect::<Value>(),
         "warnings": preflight.warnings,
     })
 }
 
-fn node(node: &NodePreflight) -> Value {
+fn node_json(node: &NodePreflight) -> Value {
     json!({
         "node": node.node,
         "votes": node.ineligible.is_none(),
-        "ineligible": node.ineligible.as_ref().map(output::cause),
+        "ineligible": node.ineligible.as_ref().map(output::cause_json),
         // Keep `barred`, the former name of `ineligible`, for scripts that still read it.
-        "barred": node.ineligible.as_ref().map(output::cause),
+        "barred": node.ineligible.as_ref().map(output::cause_json),
         "long_counters": node.long_counters,
-        "error": node.info.as_ref().err().map(output::node_failure),
-        "info": node.info.as_ref().ok().and_then(Option::as_ref).map(info),
+        "error": node.info.as_ref().err().map(output::node_failure_json),
+        "info": node.info.as_ref().ok().and_then(Option::as_ref).map(info_json),
     })
 }
 
-fn info(info: &NodeInfo) -> Value {
+fn info_json(info: &NodeInfo) -> Value {
     json!({
         "run_id": info.run_id,
         "version": info.version,

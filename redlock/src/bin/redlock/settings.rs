@@ -7,32 +7,34 @@ use redis::{ClientTlsConfig, TlsCertificates};
 use redlock::node::{TlsFiles, has_tls, mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
-use crate::options::{NodeOptions, flag_value, flags_for_ttl, restart_guard, time};
-use crate::output::{Failure, Output};
+use crate::options::{
+    NodeOptions, format_flag_time, parse_restart_guard, parse_time, suggest_ttl_flags,
+};
+use crate::output::{FatalError, Output};
 
-const NODES: &str = "REDLOCK_NODES";
-const MAX_TTL: &str = "REDLOCK_MAX_TTL";
-const GUARD: &str = "REDLOCK_RESTART_GUARD";
-const ALLOWED_NODES: &str = "expected redis://, rediss://, redis+cluster://, redis+sentinel:// or \
+const NODES_VAR: &str = "REDLOCK_NODES";
+const MAX_TTL_VAR: &str = "REDLOCK_MAX_TTL";
+const RESTART_GUARD_VAR: &str = "REDLOCK_RESTART_GUARD";
+const NODE_URLS_HINT: &str = "expected redis://, rediss://, redis+cluster://, redis+sentinel:// or \
     unix:// URLs, separated by commas";
 
 /// The nodes' URLs, with passwords, and where they were given.
 #[derive(Debug)]
-pub(crate) struct Urls {
+pub(crate) struct NodeUrls {
     list: Vec<String>,
     source: &'static str,
 }
 
-impl Urls {
+impl NodeUrls {
     /// Reads the URLs from the option, else from the variable.
-    pub(crate) fn read(options: &NodeOptions) -> Result<Self, Failure> {
+    pub(crate) fn read(options: &NodeOptions) -> Result<Self, FatalError> {
         let (list, source) = if options.nodes.is_empty() {
-            let text = variable(NODES)?.ok_or_else(|| {
-                Failure::usage(format!(
-                    "no lock nodes: set {NODES}, or pass --nodes; {ALLOWED_NODES}"
+            let text = read_variable(NODES_VAR)?.ok_or_else(|| {
+                FatalError::usage(format!(
+                    "no lock nodes: set {NODES_VAR}, or pass --nodes; {NODE_URLS_HINT}"
                 ))
             })?;
-            (vec![text], NODES)
+            (vec![text], NODES_VAR)
         } else {
             (options.nodes.clone(), "--nodes")
         };
@@ -43,15 +45,15 @@ impl Urls {
             .collect();
         if list.iter().any(String::is_empty) {
             let shown = mask_urls(&list.join(","));
-            return Err(Failure::usage(format!(
-                "{source}: `{shown}` has a comma without a URL; {ALLOWED_NODES}"
+            return Err(FatalError::usage(format!(
+                "{source}: `{shown}` has a comma without a URL; {NODE_URLS_HINT}"
             )));
         }
         Ok(Self { list, source })
     }
 
     /// Returns a warning if one node fewer would survive as many failures.
-    pub(crate) fn warning(&self) -> Option<String> {
+    pub(crate) fn even_count_warning(&self) -> Option<String> {
         let nodes = self.list.len();
         let text = || {
             format!(
@@ -63,10 +65,10 @@ impl Urls {
     }
 
     /// Returns the nodes, in the order given.
-    pub(crate) fn nodes(&self, options: &NodeOptions) -> Result<Vec<RedisNode>, Failure> {
-        let certificates = certificates(options)?;
+    pub(crate) fn open_nodes(&self, options: &NodeOptions) -> Result<Vec<RedisNode>, FatalError> {
+        let certificates = read_certificates(options)?;
         if certificates.is_some() && !self.list.iter().any(|url| has_tls(url)) {
-            return Err(Failure::usage(format!(
+            return Err(FatalError::usage(format!(
                 "{}: no URL starts with rediss://, so --cacert and --cert would have no effect",
                 self.source
             )));
@@ -87,18 +89,18 @@ impl Urls {
     }
 
     /// Builds a manager that changes nothing for other clients.
-    pub(crate) fn observer(&self, options: &NodeOptions) -> Result<Redlock, Failure> {
-        self.manager(options, Builder::observer)
+    pub(crate) fn build_observer(&self, options: &NodeOptions) -> Result<Redlock, FatalError> {
+        self.build_manager(options, Builder::observer)
     }
 
-    /// Builds a manager for these nodes, and warns about unchecked certificates. `change` adds
+    /// Builds a manager for these nodes, and warns about unchecked certificates. `configure` adds
     /// further settings.
-    pub(crate) fn manager(
+    pub(crate) fn build_manager(
         &self,
         options: &NodeOptions,
-        change: impl FnOnce(Builder) -> Builder,
-    ) -> Result<Redlock, Failure> {
-        let nodes = self.nodes(options)?;
+        configure: impl FnOnce(Builder) -> Builder,
+    ) -> Result<Redlock, FatalError> {
+        let nodes = self.open_nodes(options)?;
         for (url, node) in self.list.iter().zip(&nodes) {
             if has_tls(url) && url.ends_with("#insecure") {
                 let node = node.name();
@@ -114,7 +116,7 @@ impl Urls {
             .fold(Redlock::builder(), Builder::node)
             .key_prefix(&options.key_prefix)
             .node_timeout(options.node_timeout)
-            .restart_guard(guard(options)?);
+            .restart_guard(read_restart_guard(options)?);
         let builder = match options.remember_tokens {
             Some(time) => builder.remember_tokens(time),
             None => builder,
@@ -125,35 +127,35 @@ impl Urls {
             Some(max_ttl) => builder.max_ttl(max_ttl).ttl(max_ttl),
             None => builder,
         };
-        change(builder)
+        configure(builder)
             .build()
             .map_err(|error| self.usage_error(&error))
     }
 
-    fn usage_error(&self, error: &ConfigError) -> Failure {
+    fn usage_error(&self, error: &ConfigError) -> FatalError {
         let source = match error {
             ConfigError::InvalidTtl { .. } => "--ttl",
             &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => {
-                return Failure::usage(format!(
+                return FatalError::usage(format!(
                     "--ttl: {} is longer than the --max-ttl of {}; use a shorter one, or {}",
-                    flag_value(ttl),
-                    flag_value(max_ttl),
-                    flags_for_ttl(ttl, max_ttl),
+                    format_flag_time(ttl),
+                    format_flag_time(max_ttl),
+                    suggest_ttl_flags(ttl, max_ttl),
                 ));
             }
             &ConfigError::MaxTtlTooLong { max_ttl, allowed } => {
-                let max_ttl = flag_value(max_ttl);
-                return Failure::usage(format!(
+                let max_ttl = format_flag_time(max_ttl);
+                return FatalError::usage(format!(
                     "--max-ttl: {max_ttl} is longer than the --remember-tokens of {}; use a shorter \
                      one, or `--remember-tokens {max_ttl}`",
-                    flag_value(allowed),
+                    format_flag_time(allowed),
                 ));
             }
             ConfigError::InvalidCertificate { flag, .. } => flag,
             ConfigError::HiddenRestarts { node } => {
-                return Failure::usage(format!(
+                return FatalError::usage(format!(
                     "{}: restarts of the shards of `{node}` cannot be detected; to accept that \
-                     risk, pass `--restart-guard off` or set {GUARD}=off",
+                     risk, pass `--restart-guard off` or set {RESTART_GUARD_VAR}=off",
                     self.source
                 ));
             }
@@ -162,20 +164,22 @@ impl Urls {
             ConfigError::InvalidNodeTimeout { .. } => "--node-timeout",
             ConfigError::InvalidOwner { .. } => "--owner",
             ConfigError::InvalidKeyPrefix { .. } => "--key-prefix or REDLOCK_KEY_PREFIX",
-            _ => return Failure::usage(format!("{}: {error}; {ALLOWED_NODES}", self.source)),
+            _ => return FatalError::usage(format!("{}: {error}; {NODE_URLS_HINT}", self.source)),
         };
-        Failure::usage(format!("{source}: {error}"))
+        FatalError::usage(format!("{source}: {error}"))
     }
 }
 
 /// Reads the files of `--cacert`, `--cert` and `--key`. `None` if there are none.
-fn certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, Failure> {
+fn read_certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, FatalError> {
     let root_cert = options.cacert.as_deref();
-    let root_cert = root_cert.map(|path| read("--cacert", path)).transpose()?;
+    let root_cert = root_cert
+        .map(|path| read_pem_file("--cacert", path))
+        .transpose()?;
     let client_tls = match (&options.cert, &options.key) {
         (Some(cert), Some(key)) => Some(ClientTlsConfig {
-            client_cert: read("--cert", cert)?,
-            client_key: read("--key", key)?,
+            client_cert: read_pem_file("--cert", cert)?,
+            client_key: read_pem_file("--key", key)?,
         }),
         _ if root_cert.is_none() => return Ok(None),
         _ => None,
@@ -199,7 +203,7 @@ pub(crate) fn is_pem(text: &str) -> bool {
     text.contains("-----BEGIN") || text.contains("-----END")
 }
 
-fn read(option: &str, path: &Path) -> Result<Vec<u8>, Failure> {
+fn read_pem_file(option: &str, path: &Path) -> Result<Vec<u8>, FatalError> {
     std::fs::read(path).map_err(|error| {
         // Hide the path if it may be a secret. The user may have passed a private key or a URL
         // instead of a file name.
@@ -207,43 +211,44 @@ fn read(option: &str, path: &Path) -> Result<Vec<u8>, Failure> {
         let is_secret =
             option == "--key" || path.contains('\n') || may_have_password(&path) || is_pem(&path);
         let path = if is_secret { "***" } else { &path };
-        Failure::usage(format!("{option}: `{path}` cannot be read: {error}"))
+        FatalError::usage(format!("{option}: `{path}` cannot be read: {error}"))
     })
 }
 
 /// Takes `--max-ttl` from its variable, unless it is given.
-pub(crate) fn read_max_ttl(options: &mut NodeOptions) -> Result<(), Failure> {
+pub(crate) fn read_max_ttl(options: &mut NodeOptions) -> Result<(), FatalError> {
     if options.max_ttl.is_none()
-        && let Some(text) = variable(MAX_TTL)?
+        && let Some(text) = read_variable(MAX_TTL_VAR)?
     {
-        let invalid = |why: String| invalid_variable(MAX_TTL, &text, &why);
-        options.max_ttl = Some(time(&text).map_err(invalid)?);
+        let invalid = |why: String| invalid_variable(MAX_TTL_VAR, &text, &why);
+        options.max_ttl = Some(parse_time(&text).map_err(invalid)?);
     }
     Ok(())
 }
 
-fn guard(options: &NodeOptions) -> Result<RestartGuard, Failure> {
+fn read_restart_guard(options: &NodeOptions) -> Result<RestartGuard, FatalError> {
     if let Some(guard) = options.restart_guard {
         return Ok(guard);
     }
-    let Some(text) = variable(GUARD)? else {
+    let Some(text) = read_variable(RESTART_GUARD_VAR)? else {
         return Ok(RestartGuard::MaxTtl);
     };
-    restart_guard(&text).map_err(|allowed| invalid_variable(GUARD, &text, &allowed))
+    parse_restart_guard(&text)
+        .map_err(|allowed| invalid_variable(RESTART_GUARD_VAR, &text, &allowed))
 }
 
-fn invalid_variable(name: &str, text: &str, why: &str) -> Failure {
+fn invalid_variable(name: &str, text: &str, why: &str) -> FatalError {
     let text = if may_have_password(text) { "***" } else { text };
-    Failure::usage(format!("{name}: `{text}` cannot be used: {why}"))
+    FatalError::usage(format!("{name}: `{text}` cannot be used: {why}"))
 }
 
 /// Reads a variable. `None` if it is unset or empty.
-fn variable(name: &str) -> Result<Option<String>, Failure> {
+fn read_variable(name: &str) -> Result<Option<String>, FatalError> {
     match env::var(name) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
         Err(VarError::NotPresent) => Ok(None),
         Err(VarError::NotUnicode(_)) => {
-            Err(Failure::usage(format!("{name}: the value is not UTF-8")))
+            Err(FatalError::usage(format!("{name}: the value is not UTF-8")))
         }
     }
 }

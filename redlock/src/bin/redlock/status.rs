@@ -5,21 +5,21 @@ use serde::{Deserialize, Serialize};
 /// All went well.
 pub(crate) const OK: u8 = 0;
 /// `EX_USAGE`: an option or a variable that cannot be used.
-pub(crate) const USAGE: u8 = 64;
+pub(crate) const USAGE_ERROR: u8 = 64;
 /// `EX_UNAVAILABLE`: no quorum of nodes.
 pub(crate) const UNAVAILABLE: u8 = 69;
 /// `EX_OSERR`: the system has rejected a call that has nothing to do with locks.
-pub(crate) const SYSTEM: u8 = 71;
+pub(crate) const SYSTEM_ERROR: u8 = 71;
 /// `EX_TEMPFAIL`: another client holds the lock.
 pub(crate) const CONTENDED: u8 = 75;
 /// `EX_PROTOCOL`, the closest match: the lock was lost while the command ran.
-pub(crate) const LOST: u8 = 76;
+pub(crate) const LOCK_LOST: u8 = 76;
 /// The command exists, but cannot be started.
-pub(crate) const NOT_STARTABLE: u8 = 126;
+pub(crate) const COMMAND_NOT_STARTABLE: u8 = 126;
 /// There is no such command.
-pub(crate) const NOT_FOUND: u8 = 127;
+pub(crate) const COMMAND_NOT_FOUND: u8 = 127;
 /// What a shell adds to the number of a signal.
-const BY_SIGNAL: u8 = 128;
+const SIGNAL_STATUS_OFFSET: u8 = 128;
 
 /// How a process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,9 +33,9 @@ impl Exit {
     pub(crate) fn status(self) -> u8 {
         match self {
             Self::Status(status) => status,
-            Self::Signal(signal) => {
-                u8::try_from(signal).map_or(u8::MAX, |signal| BY_SIGNAL.saturating_add(signal))
-            }
+            Self::Signal(signal) => u8::try_from(signal).map_or(u8::MAX, |signal| {
+                SIGNAL_STATUS_OFFSET.saturating_add(signal)
+            }),
         }
     }
 }

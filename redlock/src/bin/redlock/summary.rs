@@ -7,21 +7,21 @@ use futures_util::future::join_all;
 use redlock::node::join_failures;
 use redlock::{Cause, Inspection, LockState, MAX_ANY_NAMES, Redlock};
 
-use crate::output::{self, Failure};
+use crate::output::{self, FatalError};
 
 /// What all nodes show together.
 #[derive(Debug)]
-pub(crate) enum Summary {
+pub(crate) enum LockSummary {
     /// One value is on a quorum of nodes.
     Held {
         value: Vec<u8>,
         /// The owners, if the lock is shared.
         readers: BTreeSet<String>,
-        on: usize,
-        of: usize,
+        holding_nodes: usize,
+        total_nodes: usize,
     },
     /// Keys that never expire leave no quorum.
-    Data,
+    NeverExpires,
     /// No value is on a quorum of nodes.
     Free {
         /// How many nodes have some value.
@@ -30,53 +30,61 @@ pub(crate) enum Summary {
         slots: Vec<usize>,
     },
     /// The state depends on nodes that failed.
-    Unknown { responded: usize, of: usize },
+    Unknown {
+        responded: usize,
+        total_nodes: usize,
+    },
 }
 
 /// Whether to show the value of a key that never expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Data {
+pub(crate) enum DataVisibility {
     Hide,
     Show,
 }
 
-impl Data {
-    pub(crate) fn of(include_data: bool) -> Self {
+impl DataVisibility {
+    pub(crate) fn from_flag(include_data: bool) -> Self {
         if include_data { Self::Show } else { Self::Hide }
     }
 }
 
-impl Summary {
+impl LockSummary {
     /// Inspects the lock `name`. An invalid name is an error.
     pub(crate) async fn read(
         redlock: &Redlock,
         name: &str,
-        data: Data,
-    ) -> Result<(Self, Inspection), Failure> {
+        data: DataVisibility,
+    ) -> Result<(Self, Inspection), FatalError> {
         let inspection = redlock.inspect(name).await;
         let mut failures = inspection.failures().into_iter();
-        if let Some(invalid) = failures.find(|it| it.cause == Cause::InvalidResource) {
-            return Err(Failure::usage(invalid.detail));
+        if let Some(invalid) = failures.find(|failure| failure.cause == Cause::InvalidResource) {
+            return Err(FatalError::usage(invalid.detail));
         }
-        let mut summary = Self::of(&inspection, data);
+        let mut summary = Self::from_inspection(&inspection, data);
         if let Self::Free { slots, .. } = &mut summary {
             *slots = held_slots(redlock, name).await;
         }
         Ok((summary, inspection))
     }
 
-    fn of(inspection: &Inspection, data: Data) -> Self {
-        let of = inspection.nodes.len();
+    fn from_inspection(inspection: &Inspection, data: DataVisibility) -> Self {
+        let total_nodes = inspection.nodes.len();
         let states = || inspection.nodes.iter().map(|node| &node.state);
-        if data == Data::Hide && inspection.has_quorum() && inspection.is_blocked_by_data() {
-            return Self::Data;
+        if data == DataVisibility::Hide
+            && inspection.has_quorum()
+            && inspection.is_blocked_by_data()
+        {
+            return Self::NeverExpires;
         }
         if let Some(value) = inspection.value() {
             return Self::Held {
                 value: value.to_vec(),
                 readers: states().flat_map(|state| state.readers()).collect(),
-                on: states().filter(|it| it.value() == Some(value)).count(),
-                of,
+                holding_nodes: states()
+                    .filter(|state| state.value() == Some(value))
+                    .count(),
+                total_nodes,
             };
         }
         if inspection.state() == LockState::Free {
@@ -85,8 +93,11 @@ impl Summary {
                 slots: Vec::new(),
             };
         }
-        let responded = of - inspection.failures().len();
-        Self::Unknown { responded, of }
+        let responded = total_nodes - inspection.failures().len();
+        Self::Unknown {
+            responded,
+            total_nodes,
+        }
     }
 }
 
@@ -100,23 +111,26 @@ async fn held_slots(redlock: &Redlock, name: &str) -> Vec<usize> {
     slots.into_iter().flatten().collect()
 }
 
-impl fmt::Display for Summary {
+impl fmt::Display for LockSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Held {
                 value,
                 readers,
-                on,
-                of,
+                holding_nodes,
+                total_nodes,
             } => {
                 let readers: Vec<_> = readers.iter().map(String::as_str).collect();
                 let holder = match readers[..] {
-                    [] => output::value(value),
+                    [] => output::escape_value(value),
                     _ => format!("readers ({})", readers.join(", ")),
                 };
-                write!(f, "held by {holder} on {on} of {of} nodes")
+                write!(
+                    f,
+                    "held by {holder} on {holding_nodes} of {total_nodes} nodes"
+                )
             }
-            Self::Data => f.write_str(
+            Self::NeverExpires => f.write_str(
                 "the key never expires, so it may be another library's lock, or data; \
                  --include-data shows its value. If it is data, use --key-prefix to separate locks \
                  from data",
@@ -136,9 +150,12 @@ impl fmt::Display for Summary {
                 "free: no client holds a quorum (the keys on {values} nodes are from an attempt in \
                  progress, or left over)"
             ),
-            Self::Unknown { responded, of } => write!(
+            Self::Unknown {
+                responded,
+                total_nodes,
+            } => write!(
                 f,
-                "unknown: {responded} of {of} nodes responded, which is not enough to tell who \
+                "unknown: {responded} of {total_nodes} nodes responded, which is not enough to tell who \
                  has a quorum"
             ),
         }
@@ -146,7 +163,7 @@ impl fmt::Display for Summary {
 }
 
 /// Fails if too few nodes have responded, and names each with its cause.
-pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), Failure> {
+pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), FatalError> {
     if inspection.has_quorum() {
         return Ok(());
     }
@@ -155,5 +172,5 @@ pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), Failure> {
         "no quorum of lock nodes responded: {}",
         join_failures(&failures)
     );
-    Err(Failure::unavailable(message).with_nodes(&failures))
+    Err(FatalError::unavailable(message).with_nodes(&failures))
 }

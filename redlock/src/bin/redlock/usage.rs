@@ -6,37 +6,37 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, CommandFactory as _};
 
 use crate::options::Cli;
-use crate::output::NO_SHELL;
+use crate::output::NO_SHELL_HINT;
 
-const FORM: &str = "put `--` before the program: `redlock run NAME -- PROGRAM ARGS`";
+const SEPARATOR_HINT: &str = "put `--` before the program: `redlock run NAME -- PROGRAM ARGS`";
 
-/// Adds advice to clap's `error` about `words`, the arguments of this process. Without the `--`,
+/// Adds advice to clap's `error` about `args`, the arguments of this process. Without the `--`,
 /// clap takes the program for a lock name, and the program's options for ours.
-pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::Error {
-    if words.first().is_none_or(|word| word != "run") {
+pub(crate) fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
+    if args.first().is_none_or(|arg| arg != "run") {
         return error;
     }
-    let has_separator = words.iter().any(|word| word == "--");
+    let has_separator = args.iter().any(|arg| arg == "--");
     let is_typo = has_separator && error.get(ContextKind::SuggestedArg).is_some();
-    let has_program = seems_to_name_program(words);
+    let has_program = seems_to_name_program(args);
     let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
     let advice = match error.kind() {
         ErrorKind::DisplayHelp if !has_program => return error,
         // Printing the help would exit with 0, and cron would not report that the job never ran.
         ErrorKind::DisplayHelp => {
             let message = format!(
-                "`-h` or `--help` seems to be meant for your program, so nothing was run; {FORM}. \
+                "`-h` or `--help` seems to be meant for your program, so nothing was run; {SEPARATOR_HINT}. \
                  For help, try `redlock run --help`\n"
             );
             return clap::Error::raw(ErrorKind::UnknownArgument, message);
         }
         // Replace clap's own tip, which would be to run the unknown option as the program.
-        ErrorKind::UnknownArgument if has_program && !is_typo => FORM,
+        ErrorKind::UnknownArgument if has_program && !is_typo => SEPARATOR_HINT,
         _ if matches!(argument.as_deref(), Some("-c" | "--command")) => {
             error.remove(ContextKind::SuggestedArg);
-            NO_SHELL
+            NO_SHELL_HINT
         }
-        _ if !has_separator => FORM,
+        _ if !has_separator => SEPARATOR_HINT,
         _ => {
             error.remove(ContextKind::Suggested);
             return error;
@@ -47,8 +47,8 @@ pub(crate) fn with_advice(mut error: clap::Error, words: &[OsString]) -> clap::E
     error
 }
 
-/// Whether `words`, as far as they can be parsed, have a second lock name that may be a program.
-fn seems_to_name_program(words: &[OsString]) -> bool {
+/// Whether `args`, as far as they can be parsed, have a second lock name that may be a program.
+fn seems_to_name_program(args: &[OsString]) -> bool {
     let help = Arg::new("help")
         .short('h')
         .long("help")
@@ -57,7 +57,7 @@ fn seems_to_name_program(words: &[OsString]) -> bool {
         .no_binary_name(true)
         .ignore_errors(true)
         .mut_subcommand("run", |run| run.disable_help_flag(true).arg(help));
-    let matches = lenient.try_get_matches_from(words).unwrap_or_default();
+    let matches = lenient.try_get_matches_from(args).unwrap_or_default();
     let Some((_, run)) = matches.subcommand() else {
         return false;
     };

@@ -6,37 +6,39 @@ use redlock::{Cause, LockState};
 use serde_json::{Value, json};
 
 use crate::options;
-use crate::output::{self, Failure};
-use crate::settings::Urls;
+use crate::output::{self, FatalError};
+use crate::settings::NodeUrls;
 use crate::status::OK;
 
-pub(crate) async fn watch(options: &options::Watch) -> Result<u8, Failure> {
-    let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
+pub(crate) async fn watch(options: &options::Watch) -> Result<u8, FatalError> {
+    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
     let resource = options.resource.as_str();
     let mut watch = redlock.watch(resource);
     loop {
         let state = watch.changed().await;
         if let LockState::Unknown { nodes, .. } = &state
-            && let Some(rejection) = nodes.iter().find(|it| it.cause == Cause::InvalidResource)
+            && let Some(rejection) = nodes
+                .iter()
+                .find(|node| node.cause == Cause::InvalidResource)
         {
-            return Err(Failure::usage(&rejection.detail));
+            return Err(FatalError::usage(&rejection.detail));
         }
         let line = if options.nodes.json {
-            object(resource, &state).to_string()
+            state_json(resource, &state).to_string()
         } else {
-            format!("{}: {state}", output::name(resource))
+            format!("{}: {state}", output::escape_name(resource))
         };
         match writeln!(io::stdout(), "{line}") {
             Ok(()) => {}
             // Exit with success if the pipe is closed, because its reader, such as `head`, has seen
             // enough.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(OK),
-            Err(error) => return Err(Failure::system("failed to print the state", &error)),
+            Err(error) => return Err(FatalError::system("failed to print the state", &error)),
         }
     }
 }
 
-fn object(resource: &str, state: &LockState) -> Value {
+fn state_json(resource: &str, state: &LockState) -> Value {
     let (word, failures) = match state {
         LockState::Held { .. } => ("held", &[][..]),
         LockState::Unknown { nodes, .. } => ("unknown", &nodes[..]),
@@ -46,6 +48,6 @@ fn object(resource: &str, state: &LockState) -> Value {
         "resource": resource,
         "state": word,
         "owner": state.owner(),
-        "failures": failures.iter().map(output::node_failure).collect::<Value>(),
+        "failures": failures.iter().map(output::node_failure_json).collect::<Value>(),
     })
 }

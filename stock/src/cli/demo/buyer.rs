@@ -6,38 +6,38 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 
-use super::article::Article;
 use super::instances::Instances;
+use super::item::Item;
 use crate::domain::code::Code;
 use crate::domain::unit_of_work::Answer;
 use crate::inventory::{Error, ErrorKind, Inventory, Line};
 use crate::service::Requests;
 
 /// The most units of an article that one customer may have.
-pub(super) const LIMIT: u64 = 2;
+pub(super) const MAX_UNITS_PER_CUSTOMER: u64 = 2;
 
 /// The number of bots: customers that order again and again.
-const BOTS: u32 = 10;
+const BOT_COUNT: u32 = 10;
 
 /// One order in this many is from a bot.
-const BOT_ORDERS: u32 = 20;
+const BOT_ORDER_ONE_IN: u32 = 20;
 
 /// The time in which an order must be paid.
 const TIME_TO_PAY: Duration = Duration::from_secs(900);
 
 /// The pause before a retry.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The number of units that a buyer wants.
-pub(super) fn basket() -> u64 {
-    rand::random_range(1..=LIMIT)
+pub(super) fn random_quantity() -> u64 {
+    rand::random_range(1..=MAX_UNITS_PER_CUSTOMER)
 }
 
 /// A buyer of one article.
 #[derive(Debug, Clone)]
 pub(super) struct Buyer {
     pub(super) instances: Arc<Instances>,
-    pub(super) article: Arc<Article>,
+    pub(super) item: Arc<Item>,
     /// Counts the requests for the control room.
     pub(super) requests: Arc<Requests>,
     /// Cancelled at the end of the sale.
@@ -52,7 +52,7 @@ struct Order {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Step {
+enum OrderStep {
     Lock,
     Pay,
 }
@@ -60,74 +60,78 @@ enum Step {
 impl Buyer {
     /// Buys until the article is sold out, or the sale ends.
     pub(super) async fn run(self) {
-        while !self.end.is_cancelled() && !self.article.sold_out.is_cancelled() {
+        while !self.end.is_cancelled() && !self.item.sold_out.is_cancelled() {
             self.buy().await;
         }
     }
 
     async fn buy(&self) {
-        let article = &self.article;
-        let units = basket();
-        let bot = rand::random_ratio(1, BOT_ORDERS).then(|| rand::random_range(1..=BOTS));
-        let id = article.next_order();
+        let item = &self.item;
+        let units = random_quantity();
+        let bot =
+            rand::random_ratio(1, BOT_ORDER_ONE_IN).then(|| rand::random_range(1..=BOT_COUNT));
+        let id = item.next_order_id();
         let order = Order {
             customer: match bot {
-                Some(bot) => format!("{}:bot-{bot}", article.sku),
+                Some(bot) => format!("{}:bot-{bot}", item.sku),
                 None => format!("{id}:customer"),
             },
             id,
-            line: Line::new(article.sku.as_str(), units).limit(LIMIT),
+            line: Line::new(item.sku.as_str(), units).limit(MAX_UNITS_PER_CUSTOMER),
         };
-        article.tally().in_doubt += units;
-        let Some(lock) = self.send(&order, Step::Lock).await else {
+        item.tally().in_doubt += units;
+        let Some(lock) = self.send(&order, OrderStep::Lock).await else {
             return;
         };
         match lock {
-            Ok(_) => match self.send(&order, Step::Pay).await {
-                Some(Ok(_)) => article.tally().count_order(units, bot),
-                Some(Err(_)) => article.tally().rejected_payments += 1,
+            Ok(_) => match self.send(&order, OrderStep::Pay).await {
+                Some(Ok(_)) => item.tally().count_order(units, bot),
+                Some(Err(_)) => item.tally().rejected_payments += 1,
                 None => return,
             },
             Err(error) if matches!(error.kind(), ErrorKind::LimitExceeded { .. }) => {
-                article.tally().over_limit += 1;
+                item.tally().over_limit += 1;
             }
             Err(error) if error.code() == Code::InsufficientStock && units == 1 => {
-                article.sold_out.cancel();
+                item.sold_out.cancel();
             }
             Err(_) => {}
         }
-        article.tally().in_doubt -= units;
+        item.tally().in_doubt -= units;
     }
 
     /// Retries a request until it is applied or rejected. `None` if the sale ends first.
-    async fn send(&self, order: &Order, step: Step) -> Option<Result<Answer, Error>> {
+    async fn send(&self, order: &Order, step: OrderStep) -> Option<Result<Answer, Error>> {
         loop {
             let sent_at = Instant::now();
             let request = |inventory| order.clone().send(inventory, step);
             if let Some(response) = self.instances.run(request).await {
                 let outcome = response.as_ref().map_err(Error::kind);
                 self.requests.count(outcome, sent_at.elapsed());
-                if !response.as_ref().is_err_and(|it| it.code().status() >= 500) {
+                if !response
+                    .as_ref()
+                    .is_err_and(|error| error.code().status() >= 500)
+                {
                     return Some(response);
                 }
             }
-            let pause = tokio::time::sleep(RETRY_PAUSE);
+            let pause = tokio::time::sleep(RETRY_DELAY);
             self.end.run_until_cancelled(pause).await?;
-            self.article.tally().retries += 1;
+            self.item.tally().retries += 1;
         }
     }
 }
 
 impl Order {
-    async fn send(self, inventory: Inventory, step: Step) -> Result<Answer, Error> {
+    async fn send(self, inventory: Inventory, step: OrderStep) -> Result<Answer, Error> {
         let order = inventory.order(&self.id);
         match step {
-            Step::Lock => {
+            OrderStep::Lock => {
                 let lock = order.lock([self.line]).customer(self.customer);
                 let lock = lock.expires_in(TIME_TO_PAY);
                 lock.request_id(format!("{}:lock", self.id)).await
             }
-            Step::Pay => {
+            OrderStep::Pay => {
                 let payment = order.reserve().lines([self.line]);
                 payment.request_id(format!("{}:pay", self.id)).await
             }

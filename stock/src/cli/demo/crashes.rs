@@ -7,22 +7,22 @@ use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::sleep;
 
-use super::instances::{INSTANCES, Instances, State};
+use super::instances::{INSTANCE_COUNT, Instances, State};
 use super::sale::Sale;
 use super::screen::Screen;
 use crate::service::InstanceCommand;
 
 /// The time until the first crash.
-const FIRST_CALM: Duration = Duration::from_secs(3);
+const FIRST_CRASH_DELAY: Duration = Duration::from_secs(3);
 
 /// The time between a restart and the next crash.
-const CALM: Duration = Duration::from_secs(8);
+const NEXT_CRASH_DELAY: Duration = Duration::from_secs(8);
 
 /// How long a killed instance stays down.
-const DOWN: Duration = Duration::from_secs(3);
+const RESTART_DELAY: Duration = Duration::from_secs(3);
 
 /// How often the demo checks whether there is a writer to kill.
-const TICK: Duration = Duration::from_millis(100);
+const WRITER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The crashes of a sale.
 pub(super) struct Crashes<'a> {
@@ -49,43 +49,46 @@ impl<'a> Crashes<'a> {
 
     /// Kills the writer again and again. Pauses while a visitor keeps an instance down.
     pub(super) async fn kill_writers(&self) -> Infallible {
-        sleep(FIRST_CALM).await;
+        sleep(FIRST_CRASH_DELAY).await;
         loop {
-            sleep(TICK).await;
-            let states = self.sale.states();
-            let Some(writer) = states.iter().position(|it| *it == State::Writer) else {
+            sleep(WRITER_POLL_INTERVAL).await;
+            let states = self.sale.instance_states();
+            let Some(writer) = states.iter().position(|state| *state == State::Writer) else {
                 continue;
             };
             if states.contains(&State::Down) || !self.sale.is_selling() {
                 continue;
             }
             self.kill(writer);
-            sleep(DOWN).await;
+            sleep(RESTART_DELAY).await;
             while !self.restart(writer).await {
-                sleep(DOWN).await;
+                sleep(RESTART_DELAY).await;
             }
-            sleep(CALM).await;
+            sleep(NEXT_CRASH_DELAY).await;
         }
     }
 
     /// Kills and restarts instances when visitors click their buttons.
-    pub(super) async fn obey(&self, mut commands: Receiver<InstanceCommand>) -> Infallible {
+    pub(super) async fn handle_commands(
+        &self,
+        mut commands: Receiver<InstanceCommand>,
+    ) -> Infallible {
         loop {
             match commands.recv().await {
-                Ok(InstanceCommand::Kill(index)) if index < INSTANCES => self.kill(index),
-                Ok(InstanceCommand::Restart(index)) if index < INSTANCES => {
+                Ok(InstanceCommand::Kill(index)) if index < INSTANCE_COUNT => self.kill(index),
+                Ok(InstanceCommand::Restart(index)) if index < INSTANCE_COUNT => {
                     self.restart(index).await;
                 }
                 // Skip a click for an unknown instance, or a channel error, such as lost clicks
                 // when too many came at once. Pause, so that a repeated error does not make this
                 // loop spin.
-                _ => sleep(TICK).await,
+                _ => sleep(WRITER_POLL_INTERVAL).await,
             }
         }
     }
 
     fn kill(&self, index: usize) {
-        let role = match self.sale.states()[index] {
+        let role = match self.sale.instance_states()[index] {
             State::Writer => ", the writer,",
             _ => "",
         };
@@ -93,7 +96,7 @@ impl<'a> Crashes<'a> {
             self.count.fetch_add(1, Ordering::Relaxed);
             let number = index + 1;
             self.screen
-                .say(&format!("instance-{number}{role} was killed"));
+                .print_event(&format!("instance-{number}{role} was killed"));
         }
     }
 
@@ -104,7 +107,7 @@ impl<'a> Crashes<'a> {
         }
         let started = self.instances.start(index).await;
         let number = index + 1;
-        self.screen.say(&match &started {
+        self.screen.print_event(&match &started {
             Ok(()) => format!("instance-{number} is running again"),
             Err(error) => format!("instance-{number} failed to start: {error:#}"),
         });

@@ -13,7 +13,7 @@ use crate::inventory::Inventory;
 use crate::settings::Settings;
 
 /// The number of instances that sell.
-pub(super) const INSTANCES: usize = 3;
+pub(super) const INSTANCE_COUNT: usize = 3;
 
 /// What an instance does with orders of the article on sale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -28,25 +28,28 @@ pub(super) enum State {
     Down,
 }
 
-/// The instances, each at an index below [`INSTANCES`].
+/// The instances, each at an index below [`INSTANCE_COUNT`].
 #[derive(Debug)]
 pub(super) struct Instances {
     settings: Settings,
     /// The instance of the control room, which never fails. The others use its database and its
     /// lock nodes.
-    first: Arc<Instance>,
-    sellers: Mutex<[Option<Seller>; INSTANCES]>,
+    control_room: Arc<Instance>,
+    sellers: Mutex<[Option<Seller>; INSTANCE_COUNT]>,
 }
 
 impl Instances {
     /// Starts all instances.
-    pub(super) async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<Self> {
+    pub(super) async fn open(
+        settings: Settings,
+        control_room: Arc<Instance>,
+    ) -> anyhow::Result<Self> {
         let instances = Self {
             settings,
-            first,
+            control_room,
             sellers: Mutex::default(),
         };
-        for index in 0..INSTANCES {
+        for index in 0..INSTANCE_COUNT {
             instances.start(index).await?;
         }
         Ok(instances)
@@ -55,7 +58,7 @@ impl Instances {
     /// Starts an instance, unless it runs.
     pub(super) async fn start(&self, index: usize) -> anyhow::Result<()> {
         if !self.is_up(index) {
-            let seller = Seller::start(&self.settings, self.first.clone()).await?;
+            let seller = Seller::start(&self.settings, self.control_room.clone()).await?;
             self.sellers.lock()[index].get_or_insert(seller);
         }
         Ok(())
@@ -86,11 +89,11 @@ impl Instances {
     }
 
     /// What each instance does with orders.
-    pub(super) fn states(&self) -> [State; INSTANCES] {
+    pub(super) fn states(&self) -> [State; INSTANCE_COUNT] {
         self.sellers.lock().each_ref().map(|seller| match seller {
             None => State::Down,
             Some(seller) if seller.is_writer() => State::Writer,
-            Some(seller) if seller.forwards() => State::Forwarding,
+            Some(seller) if seller.is_forwarding() => State::Forwarding,
             Some(_) => State::Up,
         })
     }

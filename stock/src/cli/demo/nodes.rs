@@ -12,13 +12,13 @@ use crate::instance::Locks;
 use crate::service::Service;
 
 /// How often the state of the nodes is checked.
-const TICK: Duration = Duration::from_millis(100);
+const NODE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many milliseconds pass before a node fails, and before it is started again.
-const CALM: std::ops::Range<u64> = 2_000..4_000;
+const FAULT_DELAY_MS: std::ops::Range<u64> = 2_000..4_000;
 
 /// One restarted node in this many has lost its data.
-const LOSES_DATA: u32 = 3;
+const DATA_LOSS_ONE_IN: u32 = 3;
 
 /// The lock nodes during a sale.
 pub(super) struct Nodes<'a> {
@@ -48,13 +48,13 @@ impl<'a> Nodes<'a> {
     /// # Errors
     ///
     /// If no quorum of nodes will vote. Names the problem of each node.
-    pub(super) async fn check(&self) -> anyhow::Result<()> {
+    pub(super) async fn check_quorum(&self) -> anyhow::Result<()> {
         let preflight = self.locks.redlock.preflight().await;
-        quorum_in(&preflight)?;
+        time_until_quorum(&preflight)?;
         preflight
             .warnings
             .iter()
-            .for_each(|warning| self.screen.say(&format!("Warning: {warning}")));
+            .for_each(|warning| self.screen.print_event(&format!("Warning: {warning}")));
         Ok(())
     }
 
@@ -62,10 +62,10 @@ impl<'a> Nodes<'a> {
     ///
     /// # Errors
     ///
-    /// See [`check`](Self::check).
-    pub(super) async fn ready(&self) -> anyhow::Result<()> {
+    /// See [`check_quorum`](Self::check_quorum).
+    pub(super) async fn wait_for_quorum(&self) -> anyhow::Result<()> {
         loop {
-            let wait = quorum_in(&self.locks.redlock.preflight().await)?;
+            let wait = time_until_quorum(&self.locks.redlock.preflight().await)?;
             if wait.is_zero() {
                 return Ok(());
             }
@@ -74,20 +74,21 @@ impl<'a> Nodes<'a> {
                 let seconds = left.as_secs_f64().ceil();
                 format!("The protected sale starts in {seconds:.0} s.")
             };
-            self.screen.say(&format!("{why} {}", sentence(wait)));
+            self.screen
+                .print_event(&format!("{why} {}", sentence(wait)));
             let until = Instant::now() + wait;
             while let Some(left) = until.checked_duration_since(Instant::now()) {
-                self.screen.show(&sentence(left));
-                tokio::time::sleep(left.min(TICK)).await;
+                self.screen.set_status_line(&sentence(left));
+                tokio::time::sleep(left.min(NODE_POLL_INTERVAL)).await;
             }
         }
     }
 
     /// Stops and restarts one in-process node after another. Pauses while a visitor keeps a node
     /// from voting.
-    pub(super) async fn fail(&self) -> Infallible {
+    pub(super) async fn inject_failures(&self) -> Infallible {
         loop {
-            calm().await;
+            sleep_between_faults().await;
             if self.service.nodes().iter().any(|(_, state)| *state != "up") {
                 continue;
             }
@@ -95,20 +96,20 @@ impl<'a> Nodes<'a> {
                 return std::future::pending().await;
             };
             node.kill();
-            calm().await;
+            sleep_between_faults().await;
             // Restart the node only if it is still down, because a visitor of the demo's web page
             // may have restarted it during the pause.
             if !node.is_up() {
-                node.restart(!rand::random_ratio(1, LOSES_DATA));
+                node.restart(!rand::random_ratio(1, DATA_LOSS_ONE_IN));
             }
         }
     }
 
     /// Reports which nodes fail and come back, and whether selling continues.
-    pub(super) async fn tell(&self) -> Infallible {
+    pub(super) async fn report_changes(&self) -> Infallible {
         let mut seen = self.service.nodes();
         loop {
-            tokio::time::sleep(TICK).await;
+            tokio::time::sleep(NODE_POLL_INTERVAL).await;
             let now = self.service.nodes();
             let voting = now.iter().filter(|(_, state)| *state == "up").count();
             let effect = if voting > now.len() / 2 {
@@ -130,7 +131,7 @@ impl<'a> Nodes<'a> {
                 };
                 self.failures
                     .fetch_add(u64::from(*was == "up"), Ordering::Relaxed);
-                self.screen.say(&format!(
+                self.screen.print_event(&format!(
                     "{name} {event}; {voting} of {} vote; {effect}",
                     now.len()
                 ));
@@ -140,12 +141,12 @@ impl<'a> Nodes<'a> {
     }
 }
 
-async fn calm() {
-    tokio::time::sleep(Duration::from_millis(rand::random_range(CALM))).await;
+async fn sleep_between_faults() {
+    tokio::time::sleep(Duration::from_millis(rand::random_range(FAULT_DELAY_MS))).await;
 }
 
 /// How long until a quorum votes.
-fn quorum_in(preflight: &Preflight) -> anyhow::Result<Duration> {
+fn time_until_quorum(preflight: &Preflight) -> anyhow::Result<Duration> {
     preflight.votes().quorum_in().ok_or_else(|| {
         anyhow::anyhow!("no quorum of lock nodes: {}", preflight.warnings.join("; "))
     })

@@ -6,8 +6,8 @@ use std::time::Duration;
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{CellAlignment, Table};
 
-use super::article::Article;
-use super::buyer::LIMIT;
+use super::buyer::MAX_UNITS_PER_CUSTOMER;
+use super::item::Item;
 use super::tally::{Figures, Tally};
 use super::wrap::wrap;
 use crate::domain::log::Audit;
@@ -16,15 +16,15 @@ use crate::inventory::Inventory;
 use crate::store;
 
 /// The titles of the two sales.
-pub(super) const UNPROTECTED: &str = "Unprotected";
-pub(super) const PROTECTED: &str = "Protected";
+pub(super) const UNPROTECTED_TITLE: &str = "Unprotected";
+pub(super) const PROTECTED_TITLE: &str = "Protected";
 
 /// How long the database may take to catch up with resident records.
-const SETTLING: Duration = Duration::from_secs(10);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The result of the sale of one article.
 #[derive(Debug, Clone)]
-pub(super) struct ArticleResult {
+pub(super) struct ItemResult {
     pub(super) figures: Figures,
     tally: Tally,
     /// How long it was on sale.
@@ -36,24 +36,24 @@ pub(super) struct ArticleResult {
 /// The result of both sales.
 #[derive(Debug, Clone)]
 pub(super) struct Report {
-    pub(super) unprotected: ArticleResult,
-    pub(super) protected: Vec<ArticleResult>,
+    pub(super) unprotected: ItemResult,
+    pub(super) protected: Vec<ItemResult>,
     pub(super) killed_instances: u64,
     pub(super) node_failures: u64,
 }
 
-impl ArticleResult {
+impl ItemResult {
     /// Reads the result from the database.
-    pub(super) async fn of(
+    pub(super) async fn read(
         title: &'static str,
-        article: &Article,
+        item: &Item,
         time: Duration,
         inventory: &Inventory,
     ) -> Self {
-        let tally = article.tally().clone();
-        let audit = audit(article, inventory.instance()).await;
+        let tally = item.tally().clone();
+        let audit = read_audit(item, inventory.instance()).await;
         Self {
-            figures: Figures::new(title, &article.sku, article.units, &tally),
+            figures: Figures::new(title, &item.sku, item.units, &tally),
             tally,
             time,
             audit: audit.map_err(|error| format!("{error:#}")),
@@ -61,7 +61,7 @@ impl ArticleResult {
     }
 
     /// What has gone wrong in the unprotected sale.
-    pub(super) fn summary(&self) -> String {
+    pub(super) fn unprotected_summary(&self) -> String {
         let Figures { units, sold, .. } = self.figures;
         let mut text = format!("Without protection, {sold} of {units} units were sold");
         if self.figures.oversold > 0 {
@@ -77,13 +77,13 @@ impl ArticleResult {
     }
 
     /// What is wrong with a protected sale, if anything.
-    fn fault(&self) -> Option<String> {
+    fn violation(&self) -> Option<String> {
         let Figures { sku, sold, .. } = &self.figures;
         if self.figures.oversold > 0 {
             return Some(format!("{sku} was oversold."));
         }
-        if self.tally.most_of_a_customer > LIMIT {
-            let most = self.tally.most_of_a_customer;
+        if self.tally.max_per_customer > MAX_UNITS_PER_CUSTOMER {
+            let most = self.tally.max_per_customer;
             return Some(format!("One customer bought {most} units of {sku}."));
         }
         if self.tally.rejected_payments > 0 {
@@ -115,19 +115,19 @@ impl ArticleResult {
 
 impl Report {
     /// Whether the protected sale kept stock and limit, and the database confirms it.
-    pub(super) fn is_right(&self) -> bool {
-        self.fault().is_none()
+    pub(super) fn is_correct(&self) -> bool {
+        self.violation().is_none()
     }
 
     /// The result of the protected sale, in a sentence or two.
-    pub(super) fn verdict(&self) -> String {
-        match self.fault() {
-            Some(fault) => fault,
-            None if self.sum(|it| it.orders) == 0 => {
+    pub(super) fn conclusion(&self) -> String {
+        match self.violation() {
+            Some(violation) => violation,
+            None if self.sum(|tally| tally.orders) == 0 => {
                 "With protection, nothing was sold.".to_owned()
             }
             None => format!(
-                "With protection, nothing was oversold, and no customer got more than {LIMIT} \
+                "With protection, nothing was oversold, and no customer got more than {MAX_UNITS_PER_CUSTOMER} \
                  units. The database agrees."
             ),
         }
@@ -136,34 +136,37 @@ impl Report {
     /// The figures of the unprotected article, and of the last protected one.
     pub(super) fn sales(&self) -> Vec<Figures> {
         let results = std::iter::once(&self.unprotected).chain(self.protected.last());
-        results.map(|it| it.figures.clone()).collect()
+        results.map(|result| result.figures.clone()).collect()
     }
 
     /// The whole report. Its sentences are wrapped at `width` columns.
-    pub(super) fn text(&self, width: usize) -> String {
-        let orders = self.sum(|it| it.orders);
-        let time = self.protected.iter().map(|it| it.time).sum();
+    pub(super) fn render(&self, width: usize) -> String {
+        let orders = self.sum(|tally| tally.orders);
+        let time = self.protected.iter().map(|result| result.time).sum();
         let figures = [
             ("paid orders", orders),
             ("paid orders a second", per_second(orders, time)),
-            ("rejected by the limit", self.sum(|it| it.over_limit)),
+            ("rejected by the limit", self.sum(|tally| tally.over_limit)),
             ("killed instances", self.killed_instances),
             ("failed lock nodes", self.node_failures),
-            ("retried requests", self.sum(|it| it.retries)),
+            ("retried requests", self.sum(|tally| tally.retries)),
         ];
         let mut lines = vec![self.table().to_string()];
-        lines.extend(wrap(&self.unprotected.summary(), width));
-        lines.extend(wrap(&self.verdict(), width));
+        lines.extend(wrap(&self.unprotected.unprotected_summary(), width));
+        lines.extend(wrap(&self.conclusion(), width));
         lines.extend(figures.map(|(name, figure)| format!("  {name:<22}{figure:>8}")));
         lines.join("\n")
     }
 
-    fn fault(&self) -> Option<String> {
-        self.protected.iter().find_map(ArticleResult::fault)
+    fn violation(&self) -> Option<String> {
+        self.protected.iter().find_map(ItemResult::violation)
     }
 
     fn sum(&self, figure: impl Fn(&Tally) -> u64) -> u64 {
-        self.protected.iter().map(|it| figure(&it.tally)).sum()
+        self.protected
+            .iter()
+            .map(|result| figure(&result.tally))
+            .sum()
     }
 
     fn table(&self) -> Table {
@@ -173,7 +176,9 @@ impl Report {
         for result in std::iter::once(&self.unprotected).chain(&self.protected) {
             let row = &result.figures;
             let mut cells = vec![row.title.to_owned(), row.sku.clone()];
-            cells.extend([row.units, row.sold, row.left, row.oversold].map(|it| it.to_string()));
+            cells.extend(
+                [row.units, row.sold, row.left, row.oversold].map(|units| units.to_string()),
+            );
             table.add_row(cells);
         }
         for column in table.column_iter_mut().skip(2) {
@@ -190,10 +195,10 @@ pub(super) fn per_second(count: u64, time: Duration) -> u64 {
 }
 
 /// Reads the record and its log from the database.
-async fn audit(article: &Article, instance: &Instance) -> anyhow::Result<Audit> {
+async fn read_audit(item: &Item, instance: &Instance) -> anyhow::Result<Audit> {
     if let Some(resident) = instance.resident() {
-        resident.settle(SETTLING).await?;
+        resident.settle(SETTLE_TIMEOUT).await?;
     }
-    let audit = store::audit(instance.store().as_ref(), article.key).await?;
+    let audit = store::audit(instance.store().as_ref(), item.key).await?;
     audit.ok_or_else(|| anyhow::anyhow!("the item's record no longer exists"))
 }

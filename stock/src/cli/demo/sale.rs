@@ -8,23 +8,23 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::article::Article;
 use super::buyer::Buyer;
-use super::instances::{INSTANCES, Instances, State};
-use super::report::{ArticleResult, PROTECTED};
+use super::instances::{INSTANCE_COUNT, Instances, State};
+use super::item::Item;
+use super::report::{ItemResult, PROTECTED_TITLE};
 use super::screen::Screen;
 use crate::error_chain::chain;
 use crate::inventory::Inventory;
 use crate::service::Requests;
 
 /// How long requests in flight are awaited at the end. After that their outcome counts as unknown.
-const GRACE: Duration = Duration::from_secs(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause between two articles.
-const BETWEEN_ARTICLES: Duration = Duration::from_secs(1);
+const NEXT_ITEM_DELAY: Duration = Duration::from_secs(1);
 
 /// The pause before an audit is retried, while the database is down.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+const AUDIT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The sale.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(super) struct Sale {
     pub(super) requests: Arc<Requests>,
     pub(super) buyers: u64,
     /// The article on sale, or the latest one.
-    pub(super) article: Mutex<Arc<Article>>,
+    pub(super) item: Mutex<Arc<Item>>,
     /// Ends the sale.
     pub(super) end: CancellationToken,
 }
@@ -46,69 +46,74 @@ impl Sale {
         &self,
         mut skus: impl Iterator<Item = String>,
         screen: &Screen,
-    ) -> Vec<ArticleResult> {
+    ) -> Vec<ItemResult> {
         let mut results = Vec::new();
         loop {
-            let result = self.sell().await;
-            screen.say(&result.figures.to_string());
+            let result = self.sell_current_item().await;
+            screen.print_event(&result.figures.to_string());
             results.push(result);
             let Some(sku) = skus.next() else {
-                screen.say("All items are sold out.");
+                screen.print_event("All items are sold out.");
                 self.end.cancelled().await;
                 return results;
             };
-            match self.end.run_until_cancelled(self.create(&sku)).await {
-                Some(article) => *self.article.lock() = Arc::new(article),
+            match self.end.run_until_cancelled(self.create_item(&sku)).await {
+                Some(item) => *self.item.lock() = Arc::new(item),
                 None => return results,
             }
         }
     }
 
-    pub(super) fn article(&self) -> Arc<Article> {
-        self.article.lock().clone()
+    pub(super) fn item(&self) -> Arc<Item> {
+        self.item.lock().clone()
     }
 
     pub(super) fn is_selling(&self) -> bool {
-        !self.article().sold_out.is_cancelled() && !self.end.is_cancelled()
+        !self.item().sold_out.is_cancelled() && !self.end.is_cancelled()
     }
 
     /// What each instance does with orders of the article on sale.
-    pub(super) fn states(&self) -> [State; INSTANCES] {
+    pub(super) fn instance_states(&self) -> [State; INSTANCE_COUNT] {
         self.instances.states()
     }
 
     /// Sells the article until it is sold out or the sale ends, and compares the result with the
     /// database.
-    async fn sell(&self) -> ArticleResult {
-        let article = self.article();
+    async fn sell_current_item(&self) -> ItemResult {
+        let item = self.item();
         let buyer = Buyer {
             instances: self.instances.clone(),
-            article: article.clone(),
+            item: item.clone(),
             requests: self.requests.clone(),
             end: self.end.clone(),
         };
         let mut buyers: JoinSet<()> = (0..self.buyers).map(|_| buyer.clone().run()).collect();
-        self.end.run_until_cancelled(finish(&mut buyers)).await;
-        if timeout(GRACE, finish(&mut buyers)).await.is_err() {
+        self.end
+            .run_until_cancelled(wait_for_buyers(&mut buyers))
+            .await;
+        if timeout(DRAIN_TIMEOUT, wait_for_buyers(&mut buyers))
+            .await
+            .is_err()
+        {
             buyers.shutdown().await;
         }
-        let time = article.age();
+        let time = item.age();
         loop {
             let is_last_try = self.end.is_cancelled();
-            let result = ArticleResult::of(PROTECTED, &article, time, &self.inventory).await;
+            let result = ItemResult::read(PROTECTED_TITLE, &item, time, &self.inventory).await;
             if result.audit.is_ok() || is_last_try {
                 return result;
             }
-            self.end.run_until_cancelled(sleep(RETRY_DELAY)).await;
+            self.end.run_until_cancelled(sleep(AUDIT_RETRY_DELAY)).await;
         }
     }
 
-    async fn create(&self, sku: &str) -> Article {
-        let units = self.article().units;
+    async fn create_item(&self, sku: &str) -> Item {
+        let units = self.item().units;
         loop {
-            sleep(BETWEEN_ARTICLES).await;
-            match Article::create(&self.inventory, sku, units).await {
-                Ok(article) => return article,
+            sleep(NEXT_ITEM_DELAY).await;
+            match Item::create(&self.inventory, sku, units).await {
+                Ok(item) => return item,
                 Err(error) => {
                     tracing::warn!(error = %chain(&error), "failed to create the next item; retrying");
                 }
@@ -117,6 +122,6 @@ impl Sale {
     }
 }
 
-async fn finish(buyers: &mut JoinSet<()>) {
+async fn wait_for_buyers(buyers: &mut JoinSet<()>) {
     while buyers.join_next().await.is_some() {}
 }

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::wrap::{COLUMNS, wrap};
+use super::wrap::{TERMINAL_WIDTH, wrap};
 
 /// Erases the line that shows the figures.
-const ERASE: &str = "\r\x1b[2K";
+const ERASE_LINE: &str = "\r\x1b[2K";
 
 /// How many seconds visitors have to open the control room.
-const OPENING: u64 = 5;
+const COUNTDOWN_SECONDS: u64 = 5;
 
 /// Writes to standard error.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(super) struct Screen {
     opened: Instant,
     is_terminal: bool,
     /// The last line on a terminal.
-    figures: Mutex<String>,
+    status_line: Mutex<String>,
 }
 
 impl Screen {
@@ -29,23 +29,23 @@ impl Screen {
         Self {
             opened: Instant::now(),
             is_terminal,
-            figures: Mutex::default(),
+            status_line: Mutex::default(),
         }
     }
 
     /// Prints the address of the control room. Gives visitors time to open it, if there is a
     /// terminal.
     pub(super) async fn announce(&self, url: &str, opens_browser: bool) {
-        if opens_browser && let Err(error) = browse(url) {
-            self.say(&format!("Failed to open a browser: {error}"));
+        if opens_browser && let Err(error) = open_in_browser(url) {
+            self.print_event(&format!("Failed to open a browser: {error}"));
         }
-        self.say(&format!("Control room: {url}"));
+        self.print_event(&format!("Control room: {url}"));
         if !self.is_terminal {
             return;
         }
         let countdown = async {
-            for left in (1..=OPENING).rev() {
-                self.show(&format!(
+            for left in (1..=COUNTDOWN_SECONDS).rev() {
+                self.set_status_line(&format!(
                     "Open it now; the sale starts in {left} s (press Enter to skip the wait)"
                 ));
                 tokio::time::sleep(Duration::from_secs(1)).await;
@@ -53,35 +53,38 @@ impl Screen {
         };
         tokio::select! {
             () = countdown => {}
-            () = enter() => {}
+            () = wait_for_enter() => {}
         }
     }
 
     /// Prints a line that stays, with minutes and seconds since the start.
-    pub(super) fn say(&self, line: &str) {
+    pub(super) fn print_event(&self, line: &str) {
         let seconds = self.opened.elapsed().as_secs();
         let time = format!("{:02}:{:02} ", seconds / 60, seconds % 60);
         let text = if self.is_terminal {
             let indent = " ".repeat(time.len());
-            wrap(line, COLUMNS - time.len()).join(&format!("\n{indent}"))
+            wrap(line, TERMINAL_WIDTH - time.len()).join(&format!("\n{indent}"))
         } else {
             line.to_owned()
         };
-        let figures = self.figures.lock();
-        self.write(&format!("{time}{text}\n"), &figures);
+        let status_line = self.status_line.lock();
+        self.write(&format!("{time}{text}\n"), &status_line);
     }
 
     /// Replaces the last line on a terminal. Prints nothing elsewhere.
-    pub(super) fn show(&self, line: &str) {
-        let mut figures = self.figures.lock();
-        // Drop the words that do not fit, because `ERASE` erases only one row of the terminal.
-        *figures = wrap(line, COLUMNS).into_iter().next().unwrap_or_default();
-        self.write("", &figures);
+    pub(super) fn set_status_line(&self, line: &str) {
+        let mut status_line = self.status_line.lock();
+        // Drop the words that do not fit, because `ERASE_LINE` erases only one row of the terminal.
+        *status_line = wrap(line, TERMINAL_WIDTH)
+            .into_iter()
+            .next()
+            .unwrap_or_default();
+        self.write("", &status_line);
     }
 
-    fn write(&self, line: &str, figures: &str) {
+    fn write(&self, line: &str, status_line: &str) {
         let text = if self.is_terminal {
-            format!("{ERASE}{line}{figures}")
+            format!("{ERASE_LINE}{line}{status_line}")
         } else {
             line.to_owned()
         };
@@ -91,7 +94,7 @@ impl Screen {
 }
 
 /// Resolves when Enter is pressed.
-async fn enter() {
+async fn wait_for_enter() {
     let (pressed, is_pressed) = tokio::sync::oneshot::channel();
     // Read stdin on a plain thread. The tokio runtime waits for its own blocking reads when it
     // shuts down, so the program could not exit until the user pressed Enter.
@@ -106,7 +109,7 @@ async fn enter() {
 }
 
 /// Opens a page in the default browser.
-fn browse(url: &str) -> std::io::Result<()> {
+fn open_in_browser(url: &str) -> std::io::Result<()> {
     let program = if cfg!(target_os = "macos") {
         "open"
     } else if cfg!(windows) {

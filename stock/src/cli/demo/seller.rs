@@ -19,13 +19,13 @@ use crate::settings::Settings;
 #[derive(Debug)]
 pub(super) struct Seller {
     /// NOTE: this must be the first field, so that it is dropped first.
-    process: Process,
+    process: SimulatedProcess,
     service: Service,
 }
 
 /// What a crash ends.
 #[derive(Debug)]
-struct Process {
+struct SimulatedProcess {
     handle: Handle,
     /// `None` only while it is dropped.
     runtime: Option<Runtime>,
@@ -34,18 +34,23 @@ struct Process {
 }
 
 impl Seller {
-    /// Starts an instance on the database and the lock nodes of `first`.
-    pub(super) async fn start(settings: &Settings, first: Arc<Instance>) -> anyhow::Result<Self> {
+    /// Starts an instance on the database and the lock nodes of `control_room`.
+    pub(super) async fn start(
+        settings: &Settings,
+        control_room: Arc<Instance>,
+    ) -> anyhow::Result<Self> {
         let runtime = Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()?;
-        let mut process = Process {
+        let mut process = SimulatedProcess {
             handle: runtime.handle().clone(),
             runtime: Some(runtime),
             links: Vec::new(),
         };
-        let opening = process.handle.spawn(open(settings.clone(), first));
+        let opening = process
+            .handle
+            .spawn(open_service(settings.clone(), control_room));
         let (service, links) = opening.await.context("failed to start an instance")??;
         process.links = links;
         Ok(Self { process, service })
@@ -64,9 +69,9 @@ impl Seller {
     }
 
     /// Whether it forwards its orders to another instance.
-    pub(super) fn forwards(&self) -> bool {
+    pub(super) fn is_forwarding(&self) -> bool {
         let forwarding = self.service.forwarding();
-        forwarding.is_some_and(|it| it.other_writer().is_some())
+        forwarding.is_some_and(|forwarding| forwarding.other_writer().is_some())
     }
 
     /// Shuts the instance down gracefully.
@@ -81,7 +86,10 @@ impl Seller {
     }
 }
 
-async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Service, Vec<SimLink>)> {
+async fn open_service(
+    settings: Settings,
+    control_room: Arc<Instance>,
+) -> anyhow::Result<(Service, Vec<SimLink>)> {
     // Protect the API with a random token that is never shown, so that no client can use this port.
     // Only the demo's other instances connect to it, and they need no token.
     let settings = Settings {
@@ -93,18 +101,20 @@ async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Servi
         ..settings
     };
     let listener = BoundListener::take(&settings).await?;
-    let (redlock, links) = first.locks().another_manager(first.config())?;
+    let (redlock, links) = control_room
+        .locks()
+        .another_manager(control_room.config())?;
     let config = Config {
         locks: LockSource::Caller(redlock),
         migrates: false,
         has_background_jobs: false,
-        ..first.config().clone()
+        ..control_room.config().clone()
     };
     let instance = Arc::new(Instance::open_with(&config).await?);
     Ok((listener.open(instance, Mode::Demo), links))
 }
 
-impl Drop for Process {
+impl Drop for SimulatedProcess {
     fn drop(&mut self) {
         // Drop all traffic to the lock nodes before stopping the tasks. This simulates a killed
         // process, which cannot release its locks.

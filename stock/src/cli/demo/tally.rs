@@ -24,7 +24,7 @@ pub(super) struct Tally {
     /// The units of each bot. Other customers order only once.
     bots: BTreeMap<u32, u64>,
     /// The most units that one customer has bought.
-    pub(super) most_of_a_customer: u64,
+    pub(super) max_per_customer: u64,
 }
 
 impl Tally {
@@ -37,7 +37,7 @@ impl Tally {
             of_customer += self.bots.get(&bot).unwrap_or(&0);
             self.bots.insert(bot, of_customer);
         }
-        self.most_of_a_customer = self.most_of_a_customer.max(of_customer);
+        self.max_per_customer = self.max_per_customer.max(of_customer);
     }
 }
 
@@ -106,8 +106,8 @@ mod tests {
         for bot in [None, None, Some(1), Some(2)] {
             tally.count_order(2, bot);
         }
-        assert_eq!(tally.most_of_a_customer, 2);
+        assert_eq!(tally.max_per_customer, 2);
         tally.count_order(1, Some(1));
-        assert_eq!(tally.most_of_a_customer, 3);
+        assert_eq!(tally.max_per_customer, 3);
     }
 }

@@ -6,37 +6,37 @@ use anyhow::Context as _;
 use futures_util::future::try_join_all;
 use tokio_util::sync::CancellationToken;
 
-use super::article::Article;
-use super::buyer::basket;
-use super::instances::INSTANCES;
+use super::buyer::random_quantity;
+use super::instances::INSTANCE_COUNT;
+use super::item::Item;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::store::Store;
 
 /// How long an instance serves buyers between its read and its write.
-const WORK: Duration = Duration::from_millis(50);
+const READ_TO_WRITE_DELAY: Duration = Duration::from_millis(50);
 
 /// Sells until the database shows no units, or until `end`.
 pub(super) async fn sell(
     store: &Store,
-    article: &Article,
+    item: &Item,
     buyers: u64,
     end: &CancellationToken,
 ) -> anyhow::Result<()> {
-    let buyers = buyers.div_ceil(INSTANCES as u64);
-    let instances = (0..INSTANCES).map(|_| run_instance(store, article, buyers, end));
+    let buyers = buyers.div_ceil(INSTANCE_COUNT as u64);
+    let instances = (0..INSTANCE_COUNT).map(|_| run_instance(store, item, buyers, end));
     try_join_all(instances).await.map(drop)
 }
 
 async fn run_instance(
     store: &Store,
-    article: &Article,
+    item: &Item,
     buyers: u64,
     end: &CancellationToken,
 ) -> anyhow::Result<()> {
     while !end.is_cancelled() {
-        let row = store.read(article.key).await?;
+        let row = store.read(item.key).await?;
         let mut levels = row
             .context("the item's record no longer exists")?
             .record
@@ -45,15 +45,15 @@ async fn run_instance(
             break;
         }
         for _ in 0..buyers {
-            let units = basket();
+            let units = random_quantity();
             let quantity = Quantity::new(units)?;
             if let Ok(locked) = levels.apply(Operation::Lock, quantity) {
                 levels = locked.apply(Operation::Reserve, quantity)?;
-                article.tally().count_order(units, None);
+                item.tally().count_order(units, None);
             }
         }
-        tokio::time::sleep(WORK).await;
-        overwrite(store, article.key, levels).await?;
+        tokio::time::sleep(READ_TO_WRITE_DELAY).await;
+        overwrite(store, item.key, levels).await?;
     }
     Ok(())
 }

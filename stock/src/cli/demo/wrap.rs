@@ -1,7 +1,7 @@
 //! Breaks long lines between words, because a terminal would break them anywhere.
 
 /// The width of the usual terminal.
-pub(super) const COLUMNS: usize = 80;
+pub(super) const TERMINAL_WIDTH: usize = 80;
 
 /// Splits a text into lines of at most `width` characters. A longer word, such as a URL, stays
 /// whole on its own line.

@@ -4,44 +4,44 @@ use std::time::Duration;
 
 use redlock::{MAX_ANY_NAMES, RestartGuard};
 
-const ALLOWED_TIMES: &str =
+const TIME_FORMAT_HINT: &str =
     "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
-const ALLOWED_GUARDS: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
+const RESTART_GUARD_HINT: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
 
 /// How long to wait for a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wait {
     /// No wait for a holder, as with `try_lock`.
-    Once,
+    TryOnce,
     /// This long.
     For(Duration),
     /// Without a limit.
     Forever,
 }
 
-pub(super) fn wait(text: &str) -> Result<Wait, String> {
+pub(super) fn parse_wait(text: &str) -> Result<Wait, String> {
     match text {
         "forever" => Ok(Wait::Forever),
-        _ => match time(text) {
-            Ok(Duration::ZERO) => Ok(Wait::Once),
+        _ => match parse_time(text) {
+            Ok(Duration::ZERO) => Ok(Wait::TryOnce),
             Ok(time) => Ok(Wait::For(time)),
             Err(error) => Err(format!("{error}, or 0, or forever")),
         },
     }
 }
 
-pub(super) fn slots(text: &str) -> Result<usize, String> {
+pub(super) fn parse_slots(text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(count @ 1..=MAX_ANY_NAMES) => Ok(count),
         _ => Err(format!("expected a number from 1 to {MAX_ANY_NAMES}")),
     }
 }
 
-pub(crate) fn time(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse() {
         return Ok(Duration::from_secs(seconds));
     }
-    humantime::parse_duration(text).map_err(|error| format!("{error}; {ALLOWED_TIMES}"))
+    humantime::parse_duration(text).map_err(|error| format!("{error}; {TIME_FORMAT_HINT}"))
 }
 
 /// Parses a restart guard.
@@ -49,17 +49,17 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
 /// # Errors
 ///
 /// Returns the allowed values.
-pub(crate) fn restart_guard(text: &str) -> Result<RestartGuard, String> {
+pub(crate) fn parse_restart_guard(text: &str) -> Result<RestartGuard, String> {
     match (text, text.parse()) {
         ("max-ttl", _) => Ok(RestartGuard::MaxTtl),
         ("off", _) => Ok(RestartGuard::Off),
         (_, Ok(seconds @ 1..=86_400)) => Ok(RestartGuard::For(Duration::from_secs(seconds))),
-        _ => Err(ALLOWED_GUARDS.to_owned()),
+        _ => Err(RESTART_GUARD_HINT.to_owned()),
     }
 }
 
 /// Writes a time as an option takes it.
-pub(crate) fn flag_value(time: Duration) -> String {
+pub(crate) fn format_flag_time(time: Duration) -> String {
     humantime::format_duration(time)
         .to_string()
         .replace(' ', "")
@@ -71,11 +71,11 @@ mod tests {
 
     #[test]
     fn the_wait_flag_parses_zero_durations_and_forever() {
-        assert_eq!(wait("0"), Ok(Wait::Once));
-        assert_eq!(wait("0s"), Ok(Wait::Once));
-        assert_eq!(wait("1m 30s"), Ok(Wait::For(Duration::from_secs(90))));
-        assert_eq!(wait("forever"), Ok(Wait::Forever));
-        assert_eq!(wait("15"), Ok(Wait::For(Duration::from_secs(15))));
-        assert!(wait("1.5").unwrap_err().contains("expected seconds"));
+        assert_eq!(parse_wait("0"), Ok(Wait::TryOnce));
+        assert_eq!(parse_wait("0s"), Ok(Wait::TryOnce));
+        assert_eq!(parse_wait("1m 30s"), Ok(Wait::For(Duration::from_secs(90))));
+        assert_eq!(parse_wait("forever"), Ok(Wait::Forever));
+        assert_eq!(parse_wait("15"), Ok(Wait::For(Duration::from_secs(15))));
+        assert!(parse_wait("1.5").unwrap_err().contains("expected seconds"));
     }
 }

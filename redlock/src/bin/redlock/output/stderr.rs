@@ -8,11 +8,11 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use tokio::sync::oneshot;
 
 /// Most lines that wait for a blocked output. Later ones are dropped.
-const BACKLOG: usize = 1024;
+const MAX_QUEUED_LINES: usize = 1024;
 
-static THREAD: OnceLock<SyncSender<Message>> = OnceLock::new();
+static WRITER_THREAD: OnceLock<SyncSender<WriterMessage>> = OnceLock::new();
 
-enum Message {
+enum WriterMessage {
     Line(String),
     /// Is dropped when all earlier lines are written.
     Flush(oneshot::Sender<()>),
@@ -20,24 +20,24 @@ enum Message {
 
 /// Starts the thread. From then on, printing never blocks.
 pub(crate) fn start_thread() -> io::Result<()> {
-    let (sender, messages) = sync_channel(BACKLOG);
+    let (sender, messages) = sync_channel(MAX_QUEUED_LINES);
     std::thread::Builder::new().spawn(move || {
         for message in messages {
             match message {
-                Message::Line(line) => write(&line),
-                Message::Flush(done) => drop(done),
+                WriterMessage::Line(line) => write_line(&line),
+                WriterMessage::Flush(done) => drop(done),
             }
         }
     })?;
-    let _ = THREAD.set(sender);
+    let _ = WRITER_THREAD.set(sender);
     Ok(())
 }
 
 /// Waits until all lines so far are written.
 pub(crate) async fn flush() {
-    if let Some(thread) = THREAD.get() {
+    if let Some(thread) = WRITER_THREAD.get() {
         let (done, written) = oneshot::channel();
-        let _ = thread.try_send(Message::Flush(done));
+        let _ = thread.try_send(WriterMessage::Flush(done));
         let _ = written.await;
     }
 }
@@ -45,15 +45,15 @@ pub(crate) async fn flush() {
 /// Prints a line.
 pub(super) fn print(line: &str) {
     let line = format!("{line}\n");
-    if let Some(thread) = THREAD.get() {
-        let _ = thread.try_send(Message::Line(line));
+    if let Some(thread) = WRITER_THREAD.get() {
+        let _ = thread.try_send(WriterMessage::Line(line));
     } else {
-        write(&line);
+        write_line(&line);
     }
 }
 
 /// Writes in one call, so that the job's output cannot split the line. An error is ignored,
 /// because there is no place left to report it.
-fn write(line: &str) {
+fn write_line(line: &str) {
     let _ = io::stderr().write_all(line.as_bytes());
 }

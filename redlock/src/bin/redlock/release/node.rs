@@ -12,21 +12,21 @@ use redlock::{NodeInspection, NodeState, RedisNode};
 use serde_json::{Value, json};
 
 use crate::output;
-use crate::summary::Data;
+use crate::summary::DataVisibility;
 
-const RELEASE: &str = include_str!("../release.lua");
+const RELEASE_SCRIPT: &str = include_str!("../release.lua");
 /// How much longer than the node timeout a release may take, because it opens a connection.
 const CONNECTING: Duration = Duration::from_secs(2);
 
 /// One node: what was seen there, and the result.
-pub(super) struct Node {
+pub(super) struct NodeRelease {
     handle: RedisNode,
     seen: NodeInspection,
-    pub(super) deletion: Deletion,
+    pub(super) deletion: DeletionResult,
 }
 
 #[derive(PartialEq, Eq)]
-pub(super) enum Deletion {
+pub(super) enum DeletionResult {
     /// There was nothing to delete.
     Free,
     /// The value that was seen is deleted.
@@ -39,12 +39,12 @@ pub(super) enum Deletion {
     Failed(String),
 }
 
-impl Node {
-    pub(super) fn new(handle: RedisNode, seen: &NodeInspection, data: Data) -> Self {
+impl NodeRelease {
+    pub(super) fn new(handle: RedisNode, seen: &NodeInspection, data: DataVisibility) -> Self {
         let deletion = match &seen.state {
-            NodeState::Error(failure) => Deletion::Failed(failure.cause.to_string()),
-            state if state.is_data() && data == Data::Hide => Deletion::Kept,
-            _ => Deletion::Free,
+            NodeState::Error(failure) => DeletionResult::Failed(failure.cause.to_string()),
+            state if state.is_data() && data == DataVisibility::Hide => DeletionResult::Kept,
+            _ => DeletionResult::Free,
         };
         Self {
             handle,
@@ -54,30 +54,35 @@ impl Node {
     }
 
     pub(super) fn has_failed(&self) -> bool {
-        matches!(self.deletion, Deletion::Failed(_))
+        matches!(self.deletion, DeletionResult::Failed(_))
     }
 
     /// Returns the node's name and the reason, if it has failed.
     pub(super) fn failure(&self) -> Option<(&str, &str)> {
         match &self.deletion {
-            Deletion::Failed(reason) => Some((&self.seen.node, reason)),
+            DeletionResult::Failed(reason) => Some((&self.seen.node, reason)),
             _ => None,
         }
     }
 
     pub(super) fn may_delete(&self) -> bool {
-        !self.has_failed() && self.deletion != Deletion::Kept
+        !self.has_failed() && self.deletion != DeletionResult::Kept
     }
 
     /// Whether `state` shows the lock that was seen on this node. The value of a shared lock
     /// changes with each renewal, so it is the same lock while one of its readers is left.
-    pub(super) fn had(&self, state: &NodeState) -> bool {
+    pub(super) fn is_same_lock(&self, state: &NodeState) -> bool {
         let seen = &self.seen.state;
-        if self.deletion == Deletion::Kept || seen.value().is_none() {
+        if self.deletion == DeletionResult::Kept || seen.value().is_none() {
             return false;
         }
         let readers = seen.readers();
-        let has_reader = || state.readers().iter().any(|it| readers.contains(it));
+        let has_reader = || {
+            state
+                .readers()
+                .iter()
+                .any(|reader| readers.contains(reader))
+        };
         seen.value() == state.value() && (readers.is_empty() || has_reader())
     }
 
@@ -90,11 +95,11 @@ impl Node {
         let limit = timeout.saturating_mul(2).saturating_add(CONNECTING);
         let reply = tokio::time::timeout(limit, self.run_script(key, value)).await;
         self.deletion = match reply {
-            Ok(Ok(redis::Value::Int(1))) => Deletion::Released,
-            Ok(Ok(_)) if self.deletion == Deletion::Released => Deletion::Released,
-            Ok(Ok(_)) => Deletion::Changed,
-            Ok(Err(error)) => Deletion::Failed(error.to_string()),
-            Err(_) => Deletion::Failed("timeout".to_owned()),
+            Ok(Ok(redis::Value::Int(1))) => DeletionResult::Released,
+            Ok(Ok(_)) if self.deletion == DeletionResult::Released => DeletionResult::Released,
+            Ok(Ok(_)) => DeletionResult::Changed,
+            Ok(Err(error)) => DeletionResult::Failed(error.to_string()),
+            Err(_) => DeletionResult::Failed("timeout".to_owned()),
         };
     }
 
@@ -105,52 +110,52 @@ impl Node {
             command.arg(name).arg(script).arg(1).arg(key).arg(value);
             command
         };
-        match self.handle.query(call("EVAL", RELEASE)).await {
+        match self.handle.query(call("EVAL", RELEASE_SCRIPT)).await {
             Err(error) if error.is_lasting() => {}
             reply => return reply,
         }
         let mut load = Cmd::new();
-        load.arg("SCRIPT").arg("LOAD").arg(RELEASE);
+        load.arg("SCRIPT").arg("LOAD").arg(RELEASE_SCRIPT);
         self.handle.query(load).await?;
-        let by_hash = call("EVALSHA", Script::new(RELEASE).get_hash());
+        let by_hash = call("EVALSHA", Script::new(RELEASE_SCRIPT).get_hash());
         self.handle.query(by_hash).await
     }
 
-    pub(super) fn json(&self) -> Value {
+    pub(super) fn to_json(&self) -> Value {
         let word = match self.deletion {
-            Deletion::Free => "free",
-            Deletion::Released => "released",
-            Deletion::Kept => "kept",
-            Deletion::Changed => "changed",
-            Deletion::Failed(_) => "error",
+            DeletionResult::Free => "free",
+            DeletionResult::Released => "released",
+            DeletionResult::Kept => "kept",
+            DeletionResult::Changed => "changed",
+            DeletionResult::Failed(_) => "error",
         };
         let mut object = json!({ "node": self.seen.node, "outcome": word });
         if let NodeState::Held {
             value, remaining, ..
         } = &self.seen.state
-            && self.deletion != Deletion::Kept
+            && self.deletion != DeletionResult::Kept
         {
-            object["value"] = json!(output::value(value));
+            object["value"] = json!(output::escape_value(value));
             object["remaining_ms"] = json!(remaining.map(output::millis));
         }
-        if let Deletion::Failed(reason) = &self.deletion {
+        if let DeletionResult::Failed(reason) = &self.deletion {
             object["detail"] = json!(reason);
         }
         object
     }
 }
 
-impl fmt::Display for Node {
+impl fmt::Display for NodeRelease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.seen.node;
         let value = self.seen.state.value();
-        let value = value.map(output::value).unwrap_or_default();
+        let value = value.map(output::escape_value).unwrap_or_default();
         match &self.deletion {
-            Deletion::Free => write!(f, "{name}: free"),
-            Deletion::Released => write!(f, "{name}: released {value}"),
-            Deletion::Kept => write!(f, "{name}: kept a key that never expires"),
-            Deletion::Changed => write!(f, "{name}: {value} was no longer there"),
-            Deletion::Failed(reason) => write!(f, "{name}: {reason}"),
+            DeletionResult::Free => write!(f, "{name}: free"),
+            DeletionResult::Released => write!(f, "{name}: released {value}"),
+            DeletionResult::Kept => write!(f, "{name}: kept a key that never expires"),
+            DeletionResult::Changed => write!(f, "{name}: {value} was no longer there"),
+            DeletionResult::Failed(reason) => write!(f, "{name}: {reason}"),
         }
     }
 }

@@ -10,16 +10,16 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
-use crate::output::{self, Failure, GUARD_OFF, Output};
-use crate::run::obstacles::{held, warn_of_outer_run};
-use crate::run::target::Target;
+use crate::output::{self, FatalError, Output, RESTART_GUARD_OFF_FLAG};
+use crate::run::conflicts::{blocking_names, warn_of_outer_run};
+use crate::run::target::LockTarget;
 
 /// A longer wait for the lock is explained. Its cause is checked this often.
-const EXPLAIN_AFTER: Duration = Duration::from_secs(1);
+const EXPLAIN_WAIT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The cause of a wait.
 #[derive(PartialEq)]
-enum Obstacle {
+enum WaitReason {
     /// Any holder. A busy lock would fill the log if each one were named.
     Holder,
     /// The kinds of failure that leave no quorum.
@@ -30,30 +30,30 @@ enum Obstacle {
 /// is to be skipped.
 pub(crate) async fn acquire(
     redlock: &Redlock,
-    target: &Target<'_>,
+    target: &LockTarget<'_>,
     options: &Run,
     output: Output,
-) -> Result<Option<Guard>, Failure> {
+) -> Result<Option<Guard>, FatalError> {
     let acquiring = async {
         let acquired = match options.wait {
             _ if options.if_held == IfHeld::Skip => {
                 return acquire_unless_held(redlock, target, options, output).await;
             }
-            None => with_limits(target.lock(redlock), options).await,
-            Some(Wait::Once) => with_limits(target.try_lock(redlock), options).await,
+            None => with_at_least(target.lock(redlock), options).await,
+            Some(Wait::TryOnce) => with_at_least(target.try_lock(redlock), options).await,
             Some(Wait::For(wait)) => acquire_within(wait, redlock, target, options).await,
-            Some(Wait::Forever) => with_limits(target.lock(redlock).wait(None), options).await,
+            Some(Wait::Forever) => with_at_least(target.lock(redlock).wait(None), options).await,
         };
         match acquired {
             Ok(guard) => Ok(Some(guard)),
-            Err(error) => Err(failure(redlock, target, error).await),
+            Err(error) => Err(error_with_held_names(redlock, target, error).await),
         }
     };
     warn_of_outer_run(redlock, target, output).await;
     let guard = tokio::select! {
         biased;
         acquired = acquiring => acquired?,
-        failure = explain(redlock, target, options, output) => return Err(failure),
+        error = explain_wait(redlock, target, options, output) => return Err(error),
     };
     if let Some(guard) = &guard {
         // Renew the lease more often than usual. If renewals fail, the job gets SIGTERM well before
@@ -69,11 +69,11 @@ pub(crate) async fn acquire(
 async fn acquire_within(
     wait: Duration,
     redlock: &Redlock,
-    target: &Target<'_>,
+    target: &LockTarget<'_>,
     options: &Run,
 ) -> Result<Guard, LockError> {
     let started = Instant::now();
-    let mut acquired = with_limits(target.lock(redlock).wait(wait), options).await;
+    let mut acquired = with_at_least(target.lock(redlock).wait(wait), options).await;
     if let Err(LockError::TimedOut { last, waited, .. }) = &mut acquired
         && !matches!(
             **last,
@@ -83,7 +83,7 @@ async fn acquire_within(
             }
         )
     {
-        **last = match with_limits(target.try_lock(redlock), options).await {
+        **last = match with_at_least(target.try_lock(redlock), options).await {
             Ok(guard) => return Ok(guard),
             Err(error) => error,
         };
@@ -94,53 +94,62 @@ async fn acquire_within(
 
 /// Converts `error`. Of several names, the message then has the first held one, and the JSON has
 /// all held ones.
-async fn failure(redlock: &Redlock, target: &Target<'_>, mut error: LockError) -> Failure {
+async fn error_with_held_names(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    mut error: LockError,
+) -> FatalError {
     let LockError::Contended {
         resource,
         has_several_names,
         ..
-    } = output::reason(&mut error)
+    } = output::underlying_error(&mut error)
     else {
         return error.into();
     };
-    let held = held(redlock, target).await;
+    let held = blocking_names(redlock, target).await;
     // The error has the holder of the first name that is held.
     if *has_several_names && let Some(first) = held.first() {
         resource.clone_from(first);
         *has_several_names = false;
     }
-    Failure::from(error).with("held", json!(held))
+    FatalError::from(error).with_detail("held", json!(held))
 }
 
 /// Returns the name for which the run waits first.
-async fn held_label(redlock: &Redlock, target: &Target<'_>) -> String {
-    let first = held(redlock, target).await.into_iter().next();
+async fn first_held_name(redlock: &Redlock, target: &LockTarget<'_>) -> String {
+    let first = blocking_names(redlock, target).await.into_iter().next();
     first.unwrap_or_else(|| target.label())
 }
 
 /// Says why the wait lasts, and again whenever that changes. Returns only if the lock cannot
 /// become free.
-async fn explain(redlock: &Redlock, target: &Target<'_>, options: &Run, output: Output) -> Failure {
+async fn explain_wait(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    options: &Run,
+    output: Output,
+) -> FatalError {
     let mut explained = None;
     loop {
-        sleep(EXPLAIN_AFTER).await;
+        sleep(EXPLAIN_WAIT_INTERVAL).await;
         let failures = redlock.node_failures();
         if !failures.is_empty() && !redlock.votes().has_quorum() {
-            let causes = failures.iter().map(|it| discriminant(&it.cause));
-            let obstacle = Some(Obstacle::Nodes(causes.collect()));
-            if explained != obstacle {
-                output.warn(&too_few_nodes(&failures));
-                explained = obstacle;
+            let causes = failures.iter().map(|failure| discriminant(&failure.cause));
+            let reason = Some(WaitReason::Nodes(causes.collect()));
+            if explained != reason {
+                output.warn(&too_few_nodes_warning(&failures));
+                explained = reason;
             }
-        } else if explained != Some(Obstacle::Holder) {
-            let holders = match holders(redlock, target).await {
-                Err(failure) => return failure,
+        } else if explained != Some(WaitReason::Holder) {
+            let holders = match describe_holders(redlock, target).await {
+                Err(error) => return error,
                 Ok(holders) => holders.filter(|_| options.if_held == IfHeld::Wait),
             };
             if let Some(holders) = holders {
-                let label = held_label(redlock, target).await;
+                let label = first_held_name(redlock, target).await;
                 output.warn(&format!("waiting for `{label}`, held by {holders}"));
-                explained = Some(Obstacle::Holder);
+                explained = Some(WaitReason::Holder);
             }
         }
     }
@@ -148,18 +157,21 @@ async fn explain(redlock: &Redlock, target: &Target<'_>, options: &Run, output: 
 
 /// Returns the holder of the lock, or those of all slots. `None` if one may be free. Fails if every
 /// choice is blocked by a key that never expires.
-async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String>, Failure> {
+async fn describe_holders(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+) -> Result<Option<String>, FatalError> {
     let choices = target.choices();
-    let mut inspections = join_all(choices.iter().map(|it| redlock.inspect(it))).await;
+    let mut inspections = join_all(choices.iter().map(|resource| redlock.inspect(resource))).await;
     inspections.retain(|inspection| !inspection.is_blocked_by_data());
     if inspections.is_empty() {
-        let held = held(redlock, target).await;
+        let held = blocking_names(redlock, target).await;
         let names = if held.is_empty() {
             choices[0].names()
         } else {
             &held
         };
-        return Err(Failure::data(&names.join(", ")).with("held", json!(held)));
+        return Err(FatalError::never_expires(&names.join(", ")).with_detail("held", json!(held)));
     }
     let in_words =
         |inspection: &Inspection| Some(holder_in_words(&inspection.holder()?).to_owned());
@@ -169,14 +181,16 @@ async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String
 
 /// Warns if two URLs lead to one server. That is only known once both are connected, which may be
 /// after the lock was won.
-pub(crate) fn warn_of_duplicates(redlock: &Redlock, output: Output) {
+pub(crate) fn warn_of_duplicate_servers(redlock: &Redlock, output: Output) {
     let mut failures = redlock.node_failures().into_iter();
-    if let Some(failure) = failures.find(|it| matches!(it.cause, Cause::SameServer { .. })) {
+    if let Some(failure) =
+        failures.find(|failure| matches!(failure.cause, Cause::SameServer { .. }))
+    {
         output.warn(&format!("{failure}; list each server once"));
     }
 }
 
-fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
+fn with_at_least(request: LockRequest, options: &Run) -> LockRequest {
     // Pass only `--at-least` to the library, and not `--max-hold`. The library would end the lease
     // at that limit, while the job may still be exiting. The supervisor enforces the limit instead,
     // and keeps the lease until the job is gone.
@@ -187,22 +201,22 @@ fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
 /// short command would then run again on each host.
 async fn acquire_unless_held(
     redlock: &Redlock,
-    target: &Target<'_>,
+    target: &LockTarget<'_>,
     options: &Run,
     output: Output,
-) -> Result<Option<Guard>, Failure> {
+) -> Result<Option<Guard>, FatalError> {
     let limit = match options.wait {
         None => Duration::from_secs(15),
         // Retry for a second even with `--wait 0`, because the job runs on no host if all of them
         // give up after a tie.
-        Some(Wait::Once) => Duration::from_secs(1),
+        Some(Wait::TryOnce) => Duration::from_secs(1),
         Some(Wait::For(wait)) => wait.max(Duration::from_secs(1)),
         Some(Wait::Forever) => Duration::MAX,
     };
     let started = Instant::now();
     let mut contended_since = None;
     loop {
-        let error = match with_limits(target.try_lock(redlock), options).await {
+        let error = match with_at_least(target.try_lock(redlock), options).await {
             Ok(guard) => return Ok(Some(guard)),
             Err(error) => error,
         };
@@ -232,11 +246,11 @@ async fn acquire_unless_held(
                 // The attempt has named no holder, so inspect the nodes, and skip the job if they
                 // show one. With an even number of nodes, an attempt can fail before it has seen
                 // the holder on a quorum.
-                if holders(redlock, target).await?.is_some() {
+                if describe_holders(redlock, target).await?.is_some() {
                     return Ok(None);
                 }
                 if is_over {
-                    output.warn(&no_majority(target, &redlock.node_failures()));
+                    output.warn(&no_majority_warning(target, &redlock.node_failures()));
                     return Ok(None);
                 }
             }
@@ -248,14 +262,14 @@ async fn acquire_unless_held(
             LockError::Unavailable { .. } if started.elapsed() < limit => {}
             LockError::Unavailable { .. }
                 if options.wait.is_none() && error.retry_after().is_some() => {}
-            _ => return Err(failure(redlock, target, error).await),
+            _ => return Err(error_with_held_names(redlock, target, error).await),
         }
         sleep(Duration::from_millis(rand::random_range(10..50))).await;
     }
 }
 
 /// Explains a skip although no holder is known. All hosts may skip for the same reason.
-fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
+fn no_majority_warning(target: &LockTarget<'_>, failures: &[NodeFailure]) -> String {
     let label = target.label();
     let warning = format!(
         "skipping `{label}`, but no client has a majority of the nodes, so the command may not run \
@@ -268,7 +282,7 @@ fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
 }
 
 /// Explains a wait in which the nodes that vote are no quorum.
-fn too_few_nodes(failures: &[NodeFailure]) -> String {
-    let hint = hint_for_tests(failures, GUARD_OFF);
+fn too_few_nodes_warning(failures: &[NodeFailure]) -> String {
+    let hint = hint_for_tests(failures, RESTART_GUARD_OFF_FLAG);
     format!("waiting for lock nodes: {}{hint}", join_failures(failures))
 }

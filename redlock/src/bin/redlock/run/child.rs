@@ -13,10 +13,10 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::Pid;
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 
-use crate::output::Failure;
+use crate::output::FatalError;
 
 /// The kernel reads this much of a script's first line.
-const FIRST_LINE: u64 = 256;
+const MAX_SHEBANG_BYTES: u64 = 256;
 /// Where the C library looks for a program if `PATH` is not set.
 const DEFAULT_PATH: &str = if cfg!(target_env = "musl") {
     "/usr/local/bin:/bin:/usr/bin"
@@ -32,7 +32,9 @@ pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> n
         // Run a text file without `#!` as a shell script, as `execvp` does.
         Err(Errno::ENOEXEC) => {
             let is_text = |file: &PathBuf| first_line(file).is_some_and(|line| !line.contains(&0));
-            let script = locate(program).filter(is_text).ok_or(Errno::ENOEXEC)?;
+            let script = find_executable(program)
+                .filter(is_text)
+                .ok_or(Errno::ENOEXEC)?;
             let shell = ["/bin/sh".into(), "--".into(), script.into()];
             spawn(&[&shell, args].concat(), input, group)
         }
@@ -42,26 +44,26 @@ pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> n
 
 /// Fails if [`start`] is sure to fail, because the program or its interpreter is missing or not
 /// executable.
-pub(crate) fn check(command: &[OsString]) -> Result<(), Failure> {
+pub(crate) fn check_startable(command: &[OsString]) -> Result<(), FatalError> {
     let program = command.first().cloned().unwrap_or_default();
     let mut error = Errno::ENOENT;
-    for file in candidates(&program) {
-        match obstacle(&file).or_else(|| interpreter_obstacle(&file)) {
-            None => return check_behind_env(&file),
+    for file in candidate_paths(&program) {
+        match exec_error(&file).or_else(|| interpreter_exec_error(&file)) {
+            None => return check_env_shebang(&file),
             // Keep the error of an earlier file if this file is missing. Like `execvp`, we report a
             // forbidden file rather than a missing one.
             Some(Errno::ENOENT) => {}
             Some(other) => error = other,
         }
     }
-    Err(start_failure(&program, &error.into()))
+    Err(start_error(&program, &error.into()))
 }
 
 /// Fails for a script that begins like `#!/usr/bin/env python3`, if that program is not in `PATH`.
 /// The system would start `env`, but the job would not run.
-fn check_behind_env(script: &Path) -> Result<(), Failure> {
-    let line = whole_first_line(script).unwrap_or_default();
-    let words: Vec<_> = interpreter_words(&line).collect();
+fn check_env_shebang(script: &Path) -> Result<(), FatalError> {
+    let line = untruncated_first_line(script).unwrap_or_default();
+    let words: Vec<_> = shebang_words(&line).collect();
     let [b"/usr/bin/env" | b"/bin/env", name, ..] = words[..] else {
         return Ok(());
     };
@@ -69,14 +71,14 @@ fn check_behind_env(script: &Path) -> Result<(), Failure> {
     // assignment (`PATH=…`) can change where `env` looks for the program.
     let is_plain = !name.starts_with(b"-") && !name.contains(&b'=');
     let name = OsStr::from_bytes(name);
-    if is_plain && locate(name).is_none() {
-        return Err(start_failure(name, &Errno::ENOENT.into()));
+    if is_plain && find_executable(name).is_none() {
+        return Err(start_error(name, &Errno::ENOENT.into()));
     }
     Ok(())
 }
 
 /// Returns why the system will not execute `file`. `None` if it might.
-fn obstacle(file: &Path) -> Option<Errno> {
+fn exec_error(file: &Path) -> Option<Errno> {
     match accessat(CWD, file, Access::EXEC_OK, AtFlags::EACCESS) {
         Ok(()) => (!file.is_file()).then_some(Errno::EACCES),
         Err(rustix::io::Errno::ACCESS) => Some(Errno::EACCES),
@@ -85,40 +87,40 @@ fn obstacle(file: &Path) -> Option<Errno> {
     }
 }
 
-fn interpreter_obstacle(script: &Path) -> Option<Errno> {
-    let line = whole_first_line(script)?;
-    obstacle(Path::new(OsStr::from_bytes(interpreter(&line)?)))
+fn interpreter_exec_error(script: &Path) -> Option<Errno> {
+    let line = untruncated_first_line(script)?;
+    exec_error(Path::new(OsStr::from_bytes(shebang_interpreter(&line)?)))
 }
 
 /// Returns the program that the first `line` of a script names.
-fn interpreter(line: &[u8]) -> Option<&[u8]> {
-    interpreter_words(line).next()
+fn shebang_interpreter(line: &[u8]) -> Option<&[u8]> {
+    shebang_words(line).next()
 }
 
 /// Returns the words behind the `#!` of `line`.
-fn interpreter_words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn shebang_words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let words = line.strip_prefix(b"#!").unwrap_or_default();
     let words = words.split(|byte| b" \t".contains(byte));
     words.filter(|word| !word.is_empty())
 }
 
 /// Returns the failure for a command that the system has failed to start with `error`.
-pub(crate) fn start_failure(program: &OsStr, error: &io::Error) -> Failure {
+pub(crate) fn start_error(program: &OsStr, error: &io::Error) -> FatalError {
     let name = program.to_string_lossy();
-    match locate(program).and_then(|file| cause(&file, error)) {
-        Some(cause) => Failure::not_started(&name, &io::Error::other(cause)),
-        None => Failure::not_started(&name, error),
+    match find_executable(program).and_then(|file| explain_start_error(&file, error)) {
+        Some(cause) => FatalError::not_started(&name, &io::Error::other(cause)),
+        None => FatalError::not_started(&name, error),
     }
 }
 
 /// Explains an error that is not about `file` itself, although it seems so.
-fn cause(file: &Path, error: &io::Error) -> Option<String> {
+fn explain_start_error(file: &Path, error: &io::Error) -> Option<String> {
     let is_missing = error.kind() == io::ErrorKind::NotFound;
     let line = first_line(file)?;
     if !line.starts_with(b"#!") {
         return is_missing.then(|| "its dynamic loader does not exist".to_owned());
     }
-    let interpreter = interpreter(&line)?;
+    let interpreter = shebang_interpreter(&line)?;
     let shown = interpreter.escape_ascii();
     if is_missing && interpreter.ends_with(b"\r") {
         Some(format!(
@@ -162,13 +164,13 @@ fn c_strings(texts: impl Iterator<Item = Vec<u8>>) -> nix::Result<Vec<CString>> 
 }
 
 /// Returns the file that the system runs for `program`.
-fn locate(program: &OsStr) -> Option<PathBuf> {
-    let mut files = candidates(program).into_iter();
+fn find_executable(program: &OsStr) -> Option<PathBuf> {
+    let mut files = candidate_paths(program).into_iter();
     files.find(|file| file.is_file() && is_executable(file))
 }
 
 /// Returns the files that the system tries for `program`, in its order.
-fn candidates(program: &OsStr) -> Vec<PathBuf> {
+fn candidate_paths(program: &OsStr) -> Vec<PathBuf> {
     if program.is_empty() || program.as_bytes().contains(&b'/') {
         return vec![program.into()];
     }
@@ -182,14 +184,14 @@ fn is_executable(file: &Path) -> bool {
 }
 
 /// `None` for a line that may be cut off within the name of a program.
-fn whole_first_line(file: &Path) -> Option<Vec<u8>> {
-    first_line(file).filter(|line| (line.len() as u64) < FIRST_LINE)
+fn untruncated_first_line(file: &Path) -> Option<Vec<u8>> {
+    first_line(file).filter(|line| (line.len() as u64) < MAX_SHEBANG_BYTES)
 }
 
 fn first_line(file: &Path) -> Option<Vec<u8>> {
     let mut start = Vec::new();
     let file = File::open(file).ok()?;
-    file.take(FIRST_LINE).read_to_end(&mut start).ok()?;
+    file.take(MAX_SHEBANG_BYTES).read_to_end(&mut start).ok()?;
     let line = start.split(|byte| *byte == b'\n').next()?;
     Some(line.to_vec())
 }

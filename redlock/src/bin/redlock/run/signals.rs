@@ -13,11 +13,11 @@ use nix::unistd::{getpgrp, getsid};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use self::inbox::Inbox;
-use crate::output::Failure;
+use crate::output::FatalError;
 use crate::run::terminal::{Terminal, send_to_own_group};
 
 /// Any other signal that ends a process acts like SIGKILL.
-const HANDLED: [Signal; 11] = [
+const HANDLED_SIGNALS: [Signal; 11] = [
     Signal::SIGHUP,
     Signal::SIGINT,
     Signal::SIGQUIT,
@@ -33,7 +33,7 @@ const HANDLED: [Signal; 11] = [
 
 /// What a signal asks of the job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Meaning {
+pub(crate) enum SignalIntent {
     End,
     /// Only the command knows.
     Custom,
@@ -41,7 +41,7 @@ pub(crate) enum Meaning {
     Continue,
 }
 
-impl Meaning {
+impl SignalIntent {
     pub(crate) fn of(signal: Signal) -> Self {
         match signal {
             Signal::SIGUSR1 | Signal::SIGUSR2 => Self::Custom,
@@ -58,7 +58,7 @@ impl Meaning {
 
 /// A signal that has arrived.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Arrival {
+pub(crate) struct ReceivedSignal {
     pub(crate) signal: Signal,
     /// Whether the terminal has sent it, and so to the whole process group.
     pub(crate) is_from_terminal: bool,
@@ -68,7 +68,7 @@ pub(crate) struct Arrival {
 pub(crate) struct Signals {
     inbox: Inbox,
     /// Taken from the inbox, and not handled yet.
-    taken: VecDeque<Arrival>,
+    taken: VecDeque<ReceivedSignal>,
     /// Whether a signal that ends a process was handed out.
     was_asked_to_end: bool,
 }
@@ -77,13 +77,15 @@ impl Signals {
     /// Begins to handle signals.
     // NOTE: call this before starting any thread. It blocks the signals in this thread, and only
     // threads that start later inherit that.
-    pub(crate) fn listen() -> Result<Self, Failure> {
+    pub(crate) fn listen() -> Result<Self, FatalError> {
         // Do not handle signals that this process ignored at its start, so that `nohup` and the
         // background jobs of a script work as usual.
-        let ignored = ignored();
-        let handled = HANDLED.into_iter().filter(|it| !ignored.contains(*it));
+        let ignored = ignored_signals();
+        let handled = HANDLED_SIGNALS
+            .into_iter()
+            .filter(|signal| !ignored.contains(*signal));
         let inbox = Inbox::new(handled.collect())
-            .map_err(|error| Failure::system("failed to set up signal handling", &error))?;
+            .map_err(|error| FatalError::system("failed to set up signal handling", &error))?;
         Ok(Self {
             inbox,
             taken: VecDeque::new(),
@@ -96,40 +98,41 @@ impl Signals {
     /// # Cancel safety
     ///
     /// Cancel-safe: no signal is lost.
-    pub(crate) async fn next(&mut self) -> Arrival {
-        let arrival = match self.taken.pop_front() {
-            Some(arrival) => arrival,
+    pub(crate) async fn next(&mut self) -> ReceivedSignal {
+        let received = match self.taken.pop_front() {
+            Some(received) => received,
             None => self.inbox.next().await,
         };
-        self.was_asked_to_end |= Meaning::of(arrival.signal).ends_by_default();
-        arrival
+        self.was_asked_to_end |= SignalIntent::of(received.signal).ends_by_default();
+        received
     }
 
     /// Waits for a signal that ends a process, unless one has arrived before.
-    pub(crate) async fn asked_to_end(&mut self) {
+    pub(crate) async fn wait_until_asked_to_end(&mut self) {
         if !self.was_asked_to_end {
-            self.next_ending().await;
+            self.next_terminating().await;
         }
     }
 
     /// Waits for a signal that ends a process. Others stop and continue this process as usual.
-    pub(crate) async fn next_ending(&mut self) -> Signal {
+    pub(crate) async fn next_terminating(&mut self) -> Signal {
         loop {
             let signal = self.next().await.signal;
-            match Meaning::of(signal) {
-                Meaning::End | Meaning::Custom => return signal,
-                Meaning::Stop => self.stop(signal),
-                Meaning::Continue => {}
+            match SignalIntent::of(signal) {
+                SignalIntent::End | SignalIntent::Custom => return signal,
+                SignalIntent::Stop => self.stop_process(signal),
+                SignalIntent::Continue => {}
             }
         }
     }
 
     /// Returns the signals that have arrived, and that end a process. Does not wait.
-    pub(crate) fn take_ending(&mut self) -> Vec<Arrival> {
-        self.take_all();
-        let is_ending = |arrival: &Arrival| Meaning::of(arrival.signal).ends_by_default();
+    pub(crate) fn take_terminating(&mut self) -> Vec<ReceivedSignal> {
+        self.drain_inbox();
+        let is_ending =
+            |received: &ReceivedSignal| SignalIntent::of(received.signal).ends_by_default();
         let ending: Vec<_> = self.taken.iter().copied().filter(is_ending).collect();
-        self.taken.retain(|arrival| !is_ending(arrival));
+        self.taken.retain(|received| !is_ending(received));
         self.was_asked_to_end |= !ending.is_empty();
         ending
     }
@@ -137,29 +140,33 @@ impl Signals {
     /// Stops this process for `signal`, unless SIGCONT has come since. Returns when it continues.
     // NOTE: a SIGCONT between the check and the stop is lost, as in any program that handles
     // SIGTSTP. A second Ctrl-Z and `fg` repair that.
-    pub(crate) fn stop(&mut self, signal: Signal) {
+    pub(crate) fn stop_process(&mut self, signal: Signal) {
         let has_terminal = Terminal::open().exists();
-        self.take_all();
-        if self.taken.iter().any(|it| it.signal == Signal::SIGCONT) {
+        self.drain_inbox();
+        if self
+            .taken
+            .iter()
+            .any(|received| received.signal == Signal::SIGCONT)
+        {
             return;
         }
         self.taken
-            .retain(|arrival| Meaning::of(arrival.signal) != Meaning::Stop);
+            .retain(|received| SignalIntent::of(received.signal) != SignalIntent::Stop);
         if !has_terminal {
             // Stop with SIGSTOP instead of `signal`, because without a terminal the kernel may
             // ignore SIGTSTP, SIGTTIN and SIGTTOU.
-            act_by_default(Signal::SIGSTOP);
+            raise_with_default_action(Signal::SIGSTOP);
         } else if group_leads_session() {
             // Continue the process group instead of stopping. The kernel normally ignores stop
             // signals for a group that has no parent elsewhere in the session. Here our watchdog
             // process is such a parent, so the command may have stopped.
             send_to_own_group(Signal::SIGCONT);
         } else {
-            act_by_default(signal);
+            raise_with_default_action(signal);
         }
     }
 
-    fn take_all(&mut self) {
+    fn drain_inbox(&mut self) {
         self.taken
             .extend(std::iter::from_fn(|| self.inbox.try_next()));
     }
@@ -168,7 +175,8 @@ impl Signals {
 /// Stops this process and the rest of its group at once. Returns when it continues.
 // NOTE: do not read our copy of the signal and stop later. The shell may answer the stop of a
 // calling script with SIGCONT, which cancels only a signal that is still pending. On systems other
-// than Linux the inbox may take the copy all the same, and `Signals::stop` then does the rest.
+// than Linux the inbox may take the copy all the same, and `Signals::stop_process` then does the
+// rest.
 pub(crate) fn stop_own_group(signal: Signal) {
     if !group_leads_session() {
         send_to_own_group(signal);
@@ -183,7 +191,7 @@ fn group_leads_session() -> bool {
 }
 
 /// Ends this process by `signal`. Returns in the first process of a container, which is immune.
-pub(crate) fn die_of(signal: Signal) {
+pub(crate) fn die_by_signal(signal: Signal) {
     // Disable core dumps before dying. A dump would contain the nodes' passwords, and might
     // overwrite the command's own dump.
     let nothing = Rlimit {
@@ -193,10 +201,10 @@ pub(crate) fn die_of(signal: Signal) {
     let _ = setrlimit(Resource::Core, nothing);
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_dumpable(false);
-    act_by_default(signal);
+    raise_with_default_action(signal);
 }
 
-fn act_by_default(signal: Signal) {
+fn raise_with_default_action(signal: Signal) {
     // Ignore the error, because the call fails only for a signal that does not exist.
     let _ = raise(signal);
     deliver_pending(signal);
@@ -209,25 +217,27 @@ fn deliver_pending(signal: Signal) {
 }
 
 /// Returns those of the handled signals that this process ignores.
-fn ignored() -> SigSet {
-    ignored_by_proc()
-        .or_else(ignored_by_shell)
+fn ignored_signals() -> SigSet {
+    read_ignored_from_proc()
+        .or_else(probe_ignored_with_shell)
         .unwrap_or_else(SigSet::empty)
 }
 
-fn ignored_by_proc() -> Option<SigSet> {
+fn read_ignored_from_proc() -> Option<SigSet> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"))?;
+    let mask = status
+        .lines()
+        .find_map(|line| line.strip_prefix("SigIgn:"))?;
     let mask = u128::from_str_radix(mask.trim(), 16).ok()?;
     let is_ignored = |signal: &Signal| mask & (1 << (*signal as i32 - 1)) != 0;
-    Some(HANDLED.into_iter().filter(is_ignored).collect())
+    Some(HANDLED_SIGNALS.into_iter().filter(is_ignored).collect())
 }
 
 /// Asks a shell, because `sigaction` is unsafe. A shell cannot trap a signal that it inherits as
 /// ignored (POSIX, `trap`).
-fn ignored_by_shell() -> Option<SigSet> {
+fn probe_ignored_with_shell() -> Option<SigSet> {
     let script = r#"for n; do trap "echo $n" "$n"; kill "-$n" $$; done"#;
-    let numbers = HANDLED.map(|signal| (signal as i32).to_string());
+    let numbers = HANDLED_SIGNALS.map(|signal| (signal as i32).to_string());
     let output = Command::new("/bin/sh")
         .args(["-c", script, "sh"])
         .args(numbers)
@@ -238,5 +248,5 @@ fn ignored_by_shell() -> Option<SigSet> {
         .filter(|output| output.status.success())?;
     let trapped = String::from_utf8_lossy(&output.stdout);
     let is_ignored = |signal: &Signal| !trapped.lines().any(|n| n.parse() == Ok(*signal as i32));
-    Some(HANDLED.into_iter().filter(is_ignored).collect())
+    Some(HANDLED_SIGNALS.into_iter().filter(is_ignored).collect())
 }

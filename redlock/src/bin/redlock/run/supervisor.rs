@@ -19,9 +19,9 @@
 //!
 //! | event | the job |
 //! |---|---|
-//! | `redlock` gets a signal that it handles | gets the signal, and is awaited: [`Forwarding`] |
+//! | `redlock` gets a signal that it handles | gets the signal, and is awaited: [`SignalForwarding`] |
 //! | a signal ends the command | is awaited; the rest of it gets SIGTERM after the grace period |
-//! | the lease is about to end, or is lost; `--max-hold` | gets SIGTERM, then SIGKILL: [`Timing`] |
+//! | the lease is about to end, or is lost; `--max-hold` | gets SIGTERM, then SIGKILL: [`JobTiming`] |
 //! | `redlock` is stopped | is stopped too, and killed at the end of the validity |
 //! | `redlock` dies, of whatever cause | is killed |
 
@@ -36,32 +36,32 @@ use nix::sys::signal::Signal;
 use redlock::{Guard, LossReason};
 use tokio::time::{sleep, timeout};
 
-use self::forwarding::Forwarding;
-pub(crate) use self::timing::Timing;
+use self::forwarding::SignalForwarding;
+pub(crate) use self::timing::JobTiming;
 use crate::options::Run;
-use crate::output::{Failure, Output};
-use crate::run::family::{KILLED, Reach};
-use crate::run::signals::{Arrival, Meaning, Signals, stop_own_group};
-use crate::run::terminal::{self, Reaction, Terminal};
-use crate::run::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
+use crate::output::{FatalError, Output};
+use crate::run::process_tree::{KILL_TIMEOUT, Reach};
+use crate::run::signals::{ReceivedSignal, SignalIntent, Signals, stop_own_group};
+use crate::run::terminal::{self, StopReaction, Terminal};
+use crate::run::watchdog::{HEARTBEAT_TIMEOUT, Moment, Order, Report, Watchdog};
 use crate::status::Exit;
 
-const SUDO: &str = "use `sudo redlock run` instead of `sudo` inside the command";
+const SUDO_HINT: &str = "use `sudo redlock run` instead of `sudo` inside the command";
 
 /// How a job has ended.
-pub(crate) enum Ending {
+pub(crate) enum JobEnd {
     /// `redlock` did not end it. The exit is a signal only if `redlock` got that signal too.
     Exited(Exit),
     /// `redlock` ended it, because the lock ends.
     Lost {
         reason: LossReason,
-        remains: Remains,
+        survivors: Survivors,
     },
 }
 
 /// What is left of a job that `redlock` has ended.
 #[derive(Clone, Copy)]
-pub(crate) enum Remains {
+pub(crate) enum Survivors {
     Nothing,
     /// Processes that got SIGKILL, but hang in the kernel.
     Killed,
@@ -69,7 +69,7 @@ pub(crate) enum Remains {
     Forbidden(i32),
 }
 
-impl fmt::Display for Remains {
+impl fmt::Display for Survivors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nothing => f.write_str("the command was terminated"),
@@ -77,7 +77,7 @@ impl fmt::Display for Remains {
             Self::Forbidden(pid) => {
                 write!(
                     f,
-                    "process {pid} cannot be signalled, and keeps running without the lock; {SUDO}"
+                    "process {pid} cannot be signalled, and keeps running without the lock; {SUDO_HINT}"
                 )
             }
         }
@@ -90,24 +90,24 @@ pub(crate) struct Supervisor<'a> {
     signals: &'a mut Signals,
     watchdog: &'a mut Watchdog,
     terminal: Terminal,
-    timing: Timing,
+    timing: JobTiming,
     output: Output,
     started_at: Moment,
     /// When the watchdog was last told the deadline.
-    beat_at: Moment,
+    last_heartbeat_at: Moment,
     /// When the job must be gone for the lease. `None` after a sudden loss: it is too late for
     /// that.
     lease_end: Option<Moment>,
-    forwarding: Forwarding,
+    forwarding: SignalForwarding,
     shutdown: Option<Shutdown>,
     /// How the command has ended.
     exit: Option<Exit>,
     /// When the processes that outlive the command get SIGTERM.
-    rest_ends_at: Option<Moment>,
+    terminate_rest_at: Option<Moment>,
     /// When the watchdog began to kill the job.
     killed_at: Option<Instant>,
     /// What will be left if the job survives that.
-    survivors: Remains,
+    survivors: Survivors,
     is_gone: bool,
 }
 
@@ -132,76 +132,76 @@ impl<'a> Supervisor<'a> {
             signals,
             watchdog,
             terminal: Terminal::open(),
-            timing: Timing::of(options),
+            timing: JobTiming::of(options),
             output,
             started_at: now,
-            beat_at: now,
+            last_heartbeat_at: now,
             lease_end: Some(now),
-            forwarding: Forwarding::new(options.signal),
+            forwarding: SignalForwarding::new(options.signal),
             shutdown: None,
             exit: None,
-            rest_ends_at: None,
+            terminate_rest_at: None,
             killed_at: None,
-            survivors: Remains::Killed,
+            survivors: Survivors::Killed,
             is_gone: false,
         }
     }
 
     /// Starts the job, and returns when the lock may end.
-    pub(crate) async fn run(mut self) -> Result<Ending, Failure> {
-        let ending = self.supervise().await;
-        self.watchdog.dismiss().await;
+    pub(crate) async fn run(mut self) -> Result<JobEnd, FatalError> {
+        let job_end = self.supervise().await;
+        self.watchdog.shut_down().await;
         if let Some(command) = self.watchdog.command() {
             self.terminal.take_back(command);
         }
-        ending
+        job_end
     }
 
     // NOTE: never block in this loop. The watchdog kills the job if `redlock` does not extend its
     // deadline in time.
-    async fn supervise(&mut self) -> Result<Ending, Failure> {
+    async fn supervise(&mut self) -> Result<JobEnd, FatalError> {
         // Renew the lease before the job starts, if a slow acquisition has left little of it.
-        self.catch_up().await;
-        if let Some(arrival) = self.signals.take_ending().first() {
-            return Ok(Ending::Exited(Exit::Signal(arrival.signal as i32)));
+        self.renew_if_late().await;
+        if let Some(received) = self.signals.take_terminating().first() {
+            return Ok(JobEnd::Exited(Exit::Signal(received.signal as i32)));
         }
         // Send the watchdog its first deadline, which makes it start the job.
-        self.beat().await;
+        self.send_heartbeat().await;
         loop {
-            if Moment::now().since(self.beat_at) > SILENCE {
-                self.catch_up().await;
+            if Moment::now().since(self.last_heartbeat_at) > HEARTBEAT_TIMEOUT {
+                self.renew_if_late().await;
             }
-            self.check_time().await;
-            self.beat().await;
+            self.terminate_if_due().await;
+            self.send_heartbeat().await;
             tokio::select! {
                 biased;
-                report = self.watchdog.next() => match report? {
-                    Report::Stopped(signal) => self.command_stopped(signal).await?,
-                    report => self.handle(report).await,
+                report = self.watchdog.next_report() => match report? {
+                    Report::Stopped(signal) => self.on_command_stopped(signal).await?,
+                    report => self.handle_report(report).await,
                 },
-                arrival = self.signals.next() => self.receive(arrival).await?,
-                () = self.guard.expiring(self.timing.lead()), if self.shutdown.is_none() => {}
-                () = sleep(self.timing.beat()) => {}
+                received = self.signals.next() => self.handle_signal(received).await?,
+                () = self.guard.expiring(self.timing.sigterm_lead_time()), if self.shutdown.is_none() => {}
+                () = sleep(self.timing.heartbeat_interval()) => {}
             }
-            if let Some(ending) = self.ending() {
-                return Ok(ending);
+            if let Some(job_end) = self.job_end() {
+                return Ok(job_end);
             }
         }
     }
 
     /// Renews a lease that ran low while `redlock` was stopped or waiting. No renewal has failed
     /// then, so there is no reason yet to end the job.
-    async fn catch_up(&self) {
+    async fn renew_if_late(&self) {
         let validity = self.guard.validity();
         if self.shutdown.is_none() && self.timing.is_renewal_late(validity) {
-            // Ignore the result. If the renewal fails, `check_time` sees the low validity and ends
-            // the job.
+            // Ignore the result. If the renewal fails, `terminate_if_due` sees the low validity and
+            // ends the job.
             let _ = timeout(validity / 2, self.guard.extend(self.timing.ttl)).await;
         }
     }
 
     /// Sends SIGTERM to the job if its time has come.
-    async fn check_time(&mut self) {
+    async fn terminate_if_due(&mut self) {
         if self.shutdown.is_some() {
             return;
         }
@@ -216,7 +216,7 @@ impl<'a> Supervisor<'a> {
             }
             self.output
                 .warn(&format!("{message}; terminating the command"));
-        } else if self.rest_ends_at.is_some_and(|at| at <= now)
+        } else if self.terminate_rest_at.is_some_and(|at| at <= now)
             && !self.forwarding.has_forwarded(Signal::SIGTERM)
         {
             // Send SIGTERM to the processes that have outlived the command. The background
@@ -229,12 +229,16 @@ impl<'a> Supervisor<'a> {
 
     fn reason_to_end(&self, now: Moment) -> Option<(LossReason, String)> {
         let held = now.since(self.started_at);
-        if let Some(reason) = self.loss() {
+        if let Some(reason) = self.loss_reason() {
             Some((reason, format!("the lock was lost ({reason})")))
-        } else if self.guard.validity() <= self.timing.lead() {
+        } else if self.guard.validity() <= self.timing.sigterm_lead_time() {
             let message = "the lock cannot be renewed, and is about to expire";
             Some((LossReason::Deadline, message.to_owned()))
-        } else if self.timing.max_hold.is_some_and(|most| held >= most) {
+        } else if self
+            .timing
+            .max_hold
+            .is_some_and(|max_hold| held >= max_hold)
+        {
             Some((LossReason::MaxHold, "--max-hold has elapsed".to_owned()))
         } else {
             None
@@ -242,44 +246,44 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Tells the watchdog that `redlock` runs, and when to kill the job unless it hears more.
-    async fn beat(&mut self) {
+    async fn send_heartbeat(&mut self) {
         let now = Moment::now();
         let validity = self.guard.validity();
-        let was_foreseen = self
+        let was_expected = self
             .shutdown
             .is_some_and(|shutdown| shutdown.reason == LossReason::Deadline);
         if !validity.is_zero() {
-            self.lease_end = Some(now.after(self.timing.usable(validity)));
-        } else if self.loss() == Some(LossReason::Quorum) && !was_foreseen {
+            self.lease_end = Some(now.after(self.timing.usable_validity(validity)));
+        } else if self.loss_reason() == Some(LossReason::Quorum) && !was_expected {
             self.lease_end = None;
         }
         let grace_end = self.shutdown.map(|shutdown| shutdown.grace_end);
         if let Some(deadline) = self.lease_end.into_iter().chain(grace_end).min() {
-            self.watchdog.order(Order::KillAt(deadline)).await;
+            self.watchdog.send_order(Order::KillAt(deadline)).await;
         }
-        self.beat_at = now;
+        self.last_heartbeat_at = now;
     }
 
-    async fn receive(&mut self, arrival: Arrival) -> Result<(), Failure> {
-        let signal = arrival.signal;
-        let reach = self.reach(arrival);
-        match Meaning::of(signal) {
-            Meaning::End | Meaning::Custom => self.forward(signal, reach).await,
-            Meaning::Continue => self.watchdog.signal(signal, reach).await,
-            Meaning::Stop => {
+    async fn handle_signal(&mut self, received: ReceivedSignal) -> Result<(), FatalError> {
+        let signal = received.signal;
+        let reach = self.reach_of(received);
+        match SignalIntent::of(signal) {
+            SignalIntent::End | SignalIntent::Custom => self.forward(signal, reach).await,
+            SignalIntent::Continue => self.watchdog.signal(signal, reach).await,
+            SignalIntent::Stop => {
                 self.suspend_job(signal, reach).await?;
-                self.signals.stop(signal);
+                self.signals.stop_process(signal);
             }
         }
         Ok(())
     }
 
-    fn reach(&self, arrival: Arrival) -> Reach {
-        if arrival.is_from_terminal {
+    fn reach_of(&self, received: ReceivedSignal) -> Reach {
+        if received.is_from_terminal {
             Reach::OutsideCallersGroup
-        } else if Meaning::of(arrival.signal) != Meaning::Custom {
+        } else if SignalIntent::of(received.signal) != SignalIntent::Custom {
             Reach::All
-        } else if self.terminal.is_ours() {
+        } else if self.terminal.is_in_foreground() {
             Reach::Command
         } else {
             Reach::CommandsGroup
@@ -287,7 +291,7 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn forward(&mut self, signal: Signal, reach: Reach) {
-        let reach = self.forwarding.forward(signal, reach);
+        let reach = self.forwarding.route(signal, reach);
         self.watchdog.signal(signal, reach).await;
         if matches!(signal, Signal::SIGTERM | Signal::SIGHUP) {
             // Send SIGCONT too, as shells do, because a stopped process cannot handle the signal.
@@ -296,28 +300,28 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Stops the job. The next beat continues it.
-    async fn suspend_job(&mut self, signal: Signal, reach: Reach) -> Result<(), Failure> {
+    async fn suspend_job(&mut self, signal: Signal, reach: Reach) -> Result<(), FatalError> {
         self.watchdog
-            .order(Order::Suspend(signal as i32, reach))
+            .send_order(Order::Suspend(signal as i32, reach))
             .await;
         loop {
-            match self.watchdog.next().await? {
+            match self.watchdog.next_report().await? {
                 Report::Suspended => return Ok(()),
                 // This ignores a report that the command has stopped, which our order has caused.
-                report => self.handle(report).await,
+                report => self.handle_report(report).await,
             }
         }
     }
 
-    async fn command_stopped(&mut self, signal: i32) -> Result<(), Failure> {
+    async fn on_command_stopped(&mut self, signal: i32) -> Result<(), FatalError> {
         let (Some(command), Ok(signal)) = (self.watchdog.command(), Signal::try_from(signal))
         else {
             return Ok(());
         };
-        match self.terminal.serve(command, signal) {
-            Reaction::Nothing => {}
-            Reaction::Continue => self.watchdog.signal(Signal::SIGCONT, Reach::All).await,
-            Reaction::StopOwnGroup => {
+        match self.terminal.handle_stop(command, signal) {
+            StopReaction::Nothing => {}
+            StopReaction::Continue => self.watchdog.signal(Signal::SIGCONT, Reach::All).await,
+            StopReaction::StopOwnGroup => {
                 self.suspend_job(signal, Reach::All).await?;
                 stop_own_group(signal);
             }
@@ -325,14 +329,14 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    async fn handle(&mut self, report: Report) {
+    async fn handle_report(&mut self, report: Report) {
         match report {
-            Report::Ended(exit) => self.command_ended(exit).await,
+            Report::Ended(exit) => self.on_command_ended(exit).await,
             Report::Forbidden(pid) => self.output.warn(&format!(
-                "process {pid} of the command cannot be signalled, so it would outlive a lost lock; {SUDO}"
+                "process {pid} of the command cannot be signalled, so it would outlive a lost lock; {SUDO_HINT}"
             )),
             Report::Killing { forbidden } => {
-                self.survivors = forbidden.map_or(Remains::Killed, Remains::Forbidden);
+                self.survivors = forbidden.map_or(Survivors::Killed, Survivors::Forbidden);
                 self.killed_at = Some(Instant::now());
                 self.shutdown.get_or_insert(Shutdown {
                     reason: LossReason::Deadline,
@@ -344,9 +348,9 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    async fn command_ended(&mut self, exit: Exit) {
+    async fn on_command_ended(&mut self, exit: Exit) {
         self.exit = Some(exit);
-        for (signal, reach) in self.forwarding.command_ended(exit) {
+        for (signal, reach) in self.forwarding.on_command_ended(exit) {
             self.forward(signal, reach).await;
         }
         if let Some(command) = self.watchdog.command()
@@ -359,8 +363,8 @@ impl<'a> Supervisor<'a> {
         }
         if let Exit::Signal(signal) = self.forwarding.own_exit(exit)
             && let Ok(signal) = Signal::try_from(signal)
-            && Meaning::of(signal) == Meaning::Custom
-            && self.terminal.is_ours()
+            && SignalIntent::of(signal) == SignalIntent::Custom
+            && self.terminal.is_in_foreground()
         {
             // The command has died of a signal such as SIGUSR1, which we had forwarded to the
             // command alone. The signal was evidently meant to end the job, so send it to the rest
@@ -369,34 +373,34 @@ impl<'a> Supervisor<'a> {
         }
         // Forward the signals that have arrived but are still unread. A signal to the whole process
         // group can end the command before this process reads its own copy.
-        for arrival in self.signals.take_ending() {
-            self.forward(arrival.signal, self.reach(arrival)).await;
+        for received in self.signals.take_terminating() {
+            self.forward(received.signal, self.reach_of(received)).await;
         }
-        self.rest_ends_at = Some(Moment::now().after(self.timing.linger()));
+        self.terminate_rest_at = Some(Moment::now().after(self.timing.linger_time()));
     }
 
     /// Returns the ending, once the lock may end.
-    fn ending(&self) -> Option<Ending> {
+    fn job_end(&self) -> Option<JobEnd> {
         if let Some(Shutdown { reason, .. }) = self.shutdown {
             // The job is being ended. Keep the lock until all its processes are gone, even if one
             // survives SIGKILL. Give up on such a process only when the lease is over and SIGKILL
-            // was sent more than `KILLED` ago.
-            let is_hopeless =
-                !self.guard.is_valid() && self.killed_at.is_some_and(|at| at.elapsed() > KILLED);
-            let remains = if self.is_gone {
-                Remains::Nothing
+            // was sent more than `KILL_TIMEOUT` ago.
+            let has_given_up = !self.guard.is_valid()
+                && self.killed_at.is_some_and(|at| at.elapsed() > KILL_TIMEOUT);
+            let survivors = if self.is_gone {
+                Survivors::Nothing
             } else {
                 self.survivors
             };
-            return (self.is_gone || is_hopeless).then_some(Ending::Lost { reason, remains });
+            return (self.is_gone || has_given_up).then_some(JobEnd::Lost { reason, survivors });
         }
         let exit = self
             .exit
             .filter(|exit| self.is_gone || self.forwarding.ended_by_itself(*exit));
-        exit.map(|exit| Ending::Exited(self.forwarding.own_exit(exit)))
+        exit.map(|exit| JobEnd::Exited(self.forwarding.own_exit(exit)))
     }
 
-    fn loss(&self) -> Option<LossReason> {
+    fn loss_reason(&self) -> Option<LossReason> {
         self.guard.lost().now_or_never()
     }
 }

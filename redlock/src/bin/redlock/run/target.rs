@@ -3,10 +3,10 @@
 use redlock::{Guard, LockRequest, Redlock, Resource};
 
 use crate::options::Run;
-use crate::output::Failure;
+use crate::output::FatalError;
 
 /// The lock that the options ask for.
-pub(crate) enum Target<'a> {
+pub(crate) enum LockTarget<'a> {
     Exclusive(Vec<&'a str>),
     Shared(Vec<&'a str>),
     /// Any one of `NAME:0`, `NAME:1` and so on.
@@ -16,20 +16,20 @@ pub(crate) enum Target<'a> {
     },
 }
 
-impl<'a> Target<'a> {
-    pub(crate) fn of(options: &'a Run) -> Result<Self, Failure> {
+impl<'a> LockTarget<'a> {
+    pub(crate) fn of(options: &'a Run) -> Result<Self, FatalError> {
         let names = options.resources();
         match (options.slots, &names[..]) {
             (None, _) if options.shared => Ok(Self::Shared(names)),
             (None, _) => Ok(Self::Exclusive(names)),
-            (Some(_), [""]) => Err(Failure::usage(
+            (Some(_), [""]) => Err(FatalError::usage(
                 "--slots: the name is empty, expected at least 1 byte",
             )),
             (Some(count), &[name]) => {
                 let slots = (0..count).map(|slot| format!("{name}:{slot}")).collect();
                 Ok(Self::Slots { name, slots })
             }
-            (Some(_), _) => Err(Failure::usage(format!(
+            (Some(_), _) => Err(FatalError::usage(format!(
                 "--slots: expected one name, but got {}",
                 names.len()
             ))),
@@ -71,7 +71,7 @@ impl<'a> Target<'a> {
     }
 
     /// Returns the names that `guard` holds, in the order in which they were given.
-    pub(crate) fn locked(&self, guard: &Guard) -> Vec<String> {
+    pub(crate) fn locked_names(&self, guard: &Guard) -> Vec<String> {
         match self {
             Self::Exclusive(names) | Self::Shared(names) => {
                 names.iter().map(|name| (*name).to_owned()).collect()

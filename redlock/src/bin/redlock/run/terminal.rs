@@ -19,7 +19,7 @@ pub(crate) struct Terminal {
 }
 
 /// What to do about a command that has stopped.
-pub(crate) enum Reaction {
+pub(crate) enum StopReaction {
     Nothing,
     /// It has the terminal now.
     Continue,
@@ -42,40 +42,40 @@ impl Terminal {
     }
 
     /// Whether the process group of `redlock` is in the foreground.
-    pub(crate) fn is_ours(&self) -> bool {
+    pub(crate) fn is_in_foreground(&self) -> bool {
         self.foreground() == Some(self.group)
     }
 
     /// Acts on `signal`, which has stopped the command.
-    pub(crate) fn serve(&mut self, command: Pid, signal: Signal) -> Reaction {
+    pub(crate) fn handle_stop(&mut self, command: Pid, signal: Signal) -> StopReaction {
         // Do nothing unless there is a terminal and the command leads its own process group. In the
         // group of `redlock`, both processes get the terminal's signals anyway.
         if !self.exists() || getpgid(Some(command)) != Ok(command) {
-            return Reaction::Nothing;
+            return StopReaction::Nothing;
         }
-        let wants_it = matches!(signal, Signal::SIGTTIN | Signal::SIGTTOU);
-        if wants_it && self.is_ours() {
-            self.is_lent = self.give(command);
+        let wants_terminal = matches!(signal, Signal::SIGTTIN | Signal::SIGTTOU);
+        if wants_terminal && self.is_in_foreground() {
+            self.is_lent = self.set_foreground(command);
             if self.is_lent {
-                return Reaction::Continue;
+                return StopReaction::Continue;
             }
-            return Reaction::Nothing;
+            return StopReaction::Nothing;
         }
-        if wants_it && self.foreground() != Some(command) {
+        if wants_terminal && self.foreground() != Some(command) {
             // Stop our own process group too, and do so at once. A shell sends no SIGCONT for `fg`
             // while it believes that the job runs.
             send_to_own_group(signal);
         } else if signal == Signal::SIGTSTP && self.take_back(command) {
-            return Reaction::StopOwnGroup;
+            return StopReaction::StopOwnGroup;
         }
-        Reaction::Nothing
+        StopReaction::Nothing
     }
 
     /// Takes the terminal back from the command. False if the command does not have it from us.
     pub(crate) fn take_back(&mut self, command: Pid) -> bool {
         std::mem::take(&mut self.is_lent)
             && self.foreground() == Some(command)
-            && self.give(self.group)
+            && self.set_foreground(self.group)
     }
 
     fn foreground(&self) -> Option<Pid> {
@@ -84,7 +84,7 @@ impl Terminal {
     }
 
     /// This works from the background too, because SIGTTOU is blocked or ignored.
-    fn give(&self, group: Pid) -> bool {
+    fn set_foreground(&self, group: Pid) -> bool {
         let group = rustix::process::Pid::from_raw(group.as_raw());
         let target = self.device.as_ref().zip(group);
         target.is_some_and(|(device, group)| tcsetpgrp(device, group).is_ok())

@@ -23,22 +23,22 @@ use self::link::Link;
 pub(crate) use self::link::{Moment, Order, Report};
 use self::permission::PermissionCheck;
 use crate::run::child;
-use crate::run::family::{Change, Family, Reach};
+use crate::run::process_tree::{ChildEvent, ProcessTree, Reach};
 use crate::run::signals::Signals;
 use crate::run::terminal::Terminal;
 
 /// The first argument of a watchdog. The job's standard input follows.
-pub(crate) const ARGUMENT: &str = "--internal-watchdog";
+pub(crate) const WATCHDOG_FLAG: &str = "--internal-watchdog";
 /// Longest pause between two orders of a `redlock` that runs.
-pub(crate) const BEAT: Duration = Duration::from_millis(50);
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// After this long without a beat, `redlock` may be stopped.
-pub(crate) const SILENCE: Duration = Duration::from_millis(100);
+pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a job may handle Ctrl-Z before it is stopped. An editor restores the terminal first.
-const SUSPENDING: Duration = Duration::from_millis(250);
+const SUSPEND_TIMEOUT: Duration = Duration::from_millis(250);
 /// How often to check a job about which the system sends no signal.
-const SURVEY: Duration = Duration::from_millis(500);
+const JOB_SCAN_INTERVAL: Duration = Duration::from_millis(500);
 /// How often to check a job that is about to stop.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
 pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
@@ -49,11 +49,11 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
     blocked.thread_set_mask()?;
     // Rename this process, so that `killall redlock` does not kill the watchdog.
     #[cfg(target_os = "linux")]
-    nix::sys::prctl::set_name(crate::run::family::WATCHDOG_NAME)?;
+    nix::sys::prctl::set_name(crate::run::process_tree::WATCHDOG_NAME)?;
     let children = unix::signal(SignalKind::child())?;
     let mut link = Link::new(io::stdin().as_fd().try_clone_to_owned()?.into())?;
     let redlock = getppid();
-    let mut family = Family::new();
+    let mut processes = ProcessTree::new();
     let Some(Order::Prepare(command)) = link.receive().await else {
         return Ok(());
     };
@@ -66,50 +66,60 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
         return Ok(());
     }
     let terminal = Terminal::open();
-    let report = start(&mut family, &terminal, input, &command);
+    let report = start_command(&mut processes, &terminal, input, &command);
     link.send(&report).await;
     if let Report::Started { .. } = report {
         let now = Moment::now();
-        let watch = Watch {
+        let watcher = JobWatcher {
             link,
-            family,
+            processes,
             terminal,
             redlock,
             deadline,
             last_order_at: now,
-            surveyed_at: now,
+            scanned_at: now,
             permission: PermissionCheck::new(now),
-            state: State::Running,
+            state: JobState::Running,
         };
-        watch.run(children).await;
+        watcher.run(children).await;
     }
     Ok(())
 }
 
 /// Leaves the process group of `redlock`, and starts the command.
-fn start(family: &mut Family, terminal: &Terminal, input: RawFd, command: &[OsString]) -> Report {
+fn start_command(
+    processes: &mut ProcessTree,
+    terminal: &Terminal,
+    input: RawFd,
+    command: &[OsString],
+) -> Report {
     let callers_group = getpgrp();
     // Let the command join the process group of `redlock` only if there is a terminal, and that
     // group is in the foreground or `redlock` leads it. A background group may also contain the
     // script that has called `redlock`, and `kill 0` in the job would end that script.
-    let may_share = terminal.is_ours() || (terminal.exists() && callers_group == getppid());
+    let may_share =
+        terminal.is_in_foreground() || (terminal.exists() && callers_group == getppid());
     // Give the command its own group in two more cases. If processes cannot be listed, a separate
     // group is the only way to signal the job without signalling the caller. And a group from
     // outside our PID namespace has the id 0, so the command cannot join it.
-    let has_own_group = !may_share || !family.can_be_listed() || callers_group.as_raw() == 0;
+    let has_own_group = !may_share || !processes.can_be_listed() || callers_group.as_raw() == 0;
     let _ = setpgid(Pid::this(), Pid::this());
-    let early = Signals::listen().map(|mut signals| signals.take_ending());
+    let early = Signals::listen().map(|mut signals| signals.take_terminating());
     let group = (!has_own_group).then_some(callers_group);
     let command = match child::start(command, input, group) {
         Ok(command) => command,
         Err(error) => return Report::Refused(error as i32),
     };
-    family.follow(command, has_own_group);
+    processes.track_command(command, has_own_group);
     if !has_own_group {
         // Pass on the terminal's signals that arrived before the command started. `redlock` does
         // not forward them, because it assumes that the terminal has sent them to the command too.
-        for arrival in early.iter().flatten().filter(|it| it.is_from_terminal) {
-            family.signal(arrival.signal, Reach::All);
+        for received in early
+            .iter()
+            .flatten()
+            .filter(|received| received.is_from_terminal)
+        {
+            processes.signal(received.signal, Reach::All);
         }
     }
     Report::Started {
@@ -119,22 +129,22 @@ fn start(family: &mut Family, terminal: &Terminal, input: RawFd, command: &[OsSt
 }
 
 /// The watchdog of a job that has started.
-struct Watch {
+struct JobWatcher {
     link: Link<Report, Order>,
-    family: Family,
+    processes: ProcessTree,
     terminal: Terminal,
     redlock: Pid,
     /// When to kill the job.
     deadline: Moment,
     /// When `redlock` last gave an order.
     last_order_at: Moment,
-    surveyed_at: Moment,
+    scanned_at: Moment,
     permission: PermissionCheck,
-    state: State,
+    state: JobState,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum JobState {
     Running,
     /// Stopped, because `redlock` is.
     Frozen,
@@ -142,29 +152,31 @@ enum State {
     Gone,
 }
 
-impl Watch {
+impl JobWatcher {
     async fn run(mut self, mut children: unix::Signal) {
         loop {
             let pause = match self.state {
-                State::Running | State::Frozen => self.deadline.since(Moment::now()).min(BEAT),
-                State::Killed => BEAT,
-                State::Gone => Duration::MAX,
+                JobState::Running | JobState::Frozen => {
+                    self.deadline.since(Moment::now()).min(HEARTBEAT_INTERVAL)
+                }
+                JobState::Killed => HEARTBEAT_INTERVAL,
+                JobState::Gone => Duration::MAX,
             };
             tokio::select! {
                 biased;
                 order = self.link.receive() => match order {
                     Some(Order::Leave) => return,
-                    Some(order) => self.obey(order).await,
-                    None => return self.family.kill_and_wait().await,
+                    Some(order) => self.apply_order(order).await,
+                    None => return self.processes.kill_and_wait().await,
                 },
                 _ = children.recv() => {}
                 () = sleep(pause) => {}
             }
             // Read all waiting orders from `redlock` before checking the deadline at which the job
             // is killed, because one of the orders may postpone that deadline.
-            if self.state != State::Gone && !self.link.has_more() {
-                self.enforce().await;
-                self.report().await;
+            if self.state != JobState::Gone && !self.link.has_more() {
+                self.kill_or_freeze_if_due().await;
+                self.report_changes().await;
                 self.check_permission().await;
             }
         }
@@ -174,23 +186,23 @@ impl Watch {
         let now = Moment::now();
         // Look for a process of the job that we may not signal. Skip this if the deadline for
         // killing the job is near, because the process scan is slow and must not delay SIGKILL.
-        if self.state == State::Running
-            && self.deadline.since(now) > SILENCE
-            && let Some(pid) = self.permission.run(&mut self.family, now)
+        if self.state == JobState::Running
+            && self.deadline.since(now) > HEARTBEAT_TIMEOUT
+            && let Some(pid) = self.permission.run_if_due(&mut self.processes, now)
         {
             self.link.send(&Report::Forbidden(pid.as_raw())).await;
         }
     }
 
-    async fn obey(&mut self, order: Order) {
+    async fn apply_order(&mut self, order: Order) {
         self.last_order_at = Moment::now();
-        let is_alive = matches!(self.state, State::Running | State::Frozen);
+        let is_alive = matches!(self.state, JobState::Running | JobState::Frozen);
         match order {
             Order::KillAt(deadline) => {
                 self.deadline = deadline;
-                if self.state == State::Frozen && self.last_order_at < deadline {
-                    self.state = State::Running;
-                    self.family.signal(Signal::SIGCONT, Reach::All);
+                if self.state == JobState::Frozen && self.last_order_at < deadline {
+                    self.state = JobState::Running;
+                    self.processes.signal(Signal::SIGCONT, Reach::All);
                 }
             }
             Order::Signal(signal, reach) => {
@@ -198,7 +210,7 @@ impl Watch {
                     && is_alive
                     && (signal != Signal::SIGCONT || self.last_order_at < self.deadline)
                 {
-                    self.family.signal(signal, reach);
+                    self.processes.signal(signal, reach);
                 }
             }
             Order::Suspend(signal, reach) => {
@@ -214,63 +226,66 @@ impl Watch {
     }
 
     async fn suspend(&mut self, signal: Signal, reach: Reach) {
-        self.family.signal(signal, reach);
-        let limit = self.deadline.min(Moment::now().after(SUSPENDING));
-        while Moment::now() < limit && !self.family.is_stopped() {
-            sleep(POLL_INTERVAL).await;
+        self.processes.signal(signal, reach);
+        let limit = self.deadline.min(Moment::now().after(SUSPEND_TIMEOUT));
+        while Moment::now() < limit && !self.processes.is_stopped() {
+            sleep(STOP_POLL_INTERVAL).await;
         }
         self.freeze();
-        self.report().await;
+        self.report_changes().await;
     }
 
     fn freeze(&mut self) {
-        self.state = State::Frozen;
-        self.surveyed_at = Moment::now();
-        self.family.freeze();
+        self.state = JobState::Frozen;
+        self.scanned_at = Moment::now();
+        self.processes.freeze();
     }
 
     /// Kills the job at the deadline, and keeps it stopped while `redlock` is.
-    async fn enforce(&mut self) {
+    async fn kill_or_freeze_if_due(&mut self) {
         let now = Moment::now();
-        if self.state == State::Killed {
+        if self.state == JobState::Killed {
             // Kill again, because a process may have started a child just before it died.
-            self.family.kill();
+            self.processes.kill();
         } else if now >= self.deadline {
-            self.family.kill();
-            self.state = State::Killed;
-            let forbidden = self.family.forbidden_process().map(Pid::as_raw);
+            self.processes.kill();
+            self.state = JobState::Killed;
+            let forbidden = self.processes.forbidden_process().map(Pid::as_raw);
             self.link.send(&Report::Killing { forbidden }).await;
-        } else if now.since(self.last_order_at) > SILENCE
+        } else if now.since(self.last_order_at) > HEARTBEAT_TIMEOUT
             // Freeze the job while `redlock` is stopped and cannot renew the lease. Repeat that
             // from time to time, because another process may have continued the job.
-            && (self.state == State::Running || now.since(self.surveyed_at) > SURVEY)
-            && self.family.has_stopped(self.redlock)
+            && (self.state == JobState::Running || now.since(self.scanned_at) > JOB_SCAN_INTERVAL)
+            && self.processes.is_process_stopped(self.redlock)
         {
             self.freeze();
         }
     }
 
     /// Tells `redlock` what has happened to the job.
-    async fn report(&mut self) {
-        for change in self.family.reap() {
+    async fn report_changes(&mut self) {
+        for change in self.processes.reap() {
             let report = match change {
-                Change::Ended(exit) => Report::Ended(exit),
-                Change::Stopped(signal) if self.state == State::Running => Report::Stopped(signal),
-                Change::Stopped(_) => continue,
+                ChildEvent::Ended(exit) => Report::Ended(exit),
+                ChildEvent::Stopped(signal) if self.state == JobState::Running => {
+                    Report::Stopped(signal)
+                }
+                ChildEvent::Stopped(_) => continue,
             };
             self.link.send(&report).await;
         }
         let now = Moment::now();
-        if self.family.is_gone() {
-            self.state = State::Gone;
+        if self.processes.is_gone() {
+            self.state = JobState::Gone;
             self.link.send(&Report::Gone).await;
-        } else if self.state == State::Running && now.since(self.surveyed_at) > SURVEY {
-            self.surveyed_at = now;
-            self.family.remember();
+        } else if self.state == JobState::Running && now.since(self.scanned_at) > JOB_SCAN_INTERVAL
+        {
+            self.scanned_at = now;
+            self.processes.remember_members();
             // Report that the job waits for the terminal only if `redlock` is in the foreground.
             // `waits_for_terminal` is a guess. In the background `redlock` reacts to the report by
             // stopping, so a wrong guess would stop a healthy job.
-            if self.terminal.is_ours() && self.family.waits_for_terminal() {
+            if self.terminal.is_in_foreground() && self.processes.waits_for_terminal() {
                 let report = Report::Stopped(Signal::SIGTTIN as i32);
                 self.link.send(&report).await;
             }

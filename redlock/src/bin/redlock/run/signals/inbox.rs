@@ -8,7 +8,7 @@ pub(super) use self::linux::Inbox;
 pub(super) use self::portable::Inbox;
 
 /// What a terminal sends to a whole process group. Its SIGHUP may go to one process alone.
-const OF_TERMINALS: [Signal; 5] = [
+const TERMINAL_SIGNALS: [Signal; 5] = [
     Signal::SIGINT,
     Signal::SIGQUIT,
     Signal::SIGTSTP,
@@ -27,8 +27,8 @@ mod linux {
     use tokio::io::Interest;
     use tokio::net::UnixStream;
 
-    use super::OF_TERMINALS;
-    use crate::run::signals::Arrival;
+    use super::TERMINAL_SIGNALS;
+    use crate::run::signals::ReceivedSignal;
 
     pub(in crate::run::signals) struct Inbox {
         file: SignalFd,
@@ -45,29 +45,29 @@ mod linux {
             Ok(Self { file, readiness })
         }
 
-        pub(in crate::run::signals) async fn next(&mut self) -> Arrival {
+        pub(in crate::run::signals) async fn next(&mut self) -> ReceivedSignal {
             // Wait until a signal can be read. `readable` fails only if the runtime has shut down.
             while self.readiness.readable().await.is_ok() {
                 let read = || read(&self.file).ok_or_else(|| io::ErrorKind::WouldBlock.into());
-                if let Ok(arrival) = self.readiness.try_io(Interest::READABLE, read) {
-                    return arrival;
+                if let Ok(received) = self.readiness.try_io(Interest::READABLE, read) {
+                    return received;
                 }
             }
             std::future::pending().await
         }
 
-        pub(in crate::run::signals) fn try_next(&mut self) -> Option<Arrival> {
+        pub(in crate::run::signals) fn try_next(&mut self) -> Option<ReceivedSignal> {
             read(&self.file)
         }
     }
 
-    fn read(file: &SignalFd) -> Option<Arrival> {
+    fn read(file: &SignalFd) -> Option<ReceivedSignal> {
         let info = file.read_signal().ok()??;
         let signal = Signal::try_from(i32::try_from(info.ssi_signo).ok()?).ok()?;
         let is_from_kernel = info.ssi_code == nix::libc::SI_KERNEL;
-        Some(Arrival {
+        Some(ReceivedSignal {
             signal,
-            is_from_terminal: is_from_kernel && OF_TERMINALS.contains(&signal),
+            is_from_terminal: is_from_kernel && TERMINAL_SIGNALS.contains(&signal),
         })
     }
 }
@@ -81,11 +81,11 @@ mod portable {
     use nix::sys::signal::SigSet;
     use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-    use super::OF_TERMINALS;
-    use crate::run::signals::Arrival;
+    use super::TERMINAL_SIGNALS;
+    use crate::run::signals::ReceivedSignal;
     use crate::run::terminal::Terminal;
 
-    pub(in crate::run::signals) struct Inbox(UnboundedReceiver<Arrival>);
+    pub(in crate::run::signals) struct Inbox(UnboundedReceiver<ReceivedSignal>);
 
     impl Inbox {
         pub(in crate::run::signals) fn new(signals: SigSet) -> io::Result<Self> {
@@ -94,23 +94,24 @@ mod portable {
             let terminal = Terminal::open();
             std::thread::Builder::new().spawn(move || {
                 while let Ok(signal) = signals.wait() {
-                    let _ = sender.send(Arrival {
+                    let _ = sender.send(ReceivedSignal {
                         signal,
-                        is_from_terminal: OF_TERMINALS.contains(&signal) && terminal.is_ours(),
+                        is_from_terminal: TERMINAL_SIGNALS.contains(&signal)
+                            && terminal.is_in_foreground(),
                     });
                 }
             })?;
             Ok(Self(receiver))
         }
 
-        pub(in crate::run::signals) async fn next(&mut self) -> Arrival {
+        pub(in crate::run::signals) async fn next(&mut self) -> ReceivedSignal {
             match self.0.recv().await {
-                Some(arrival) => arrival,
+                Some(received) => received,
                 None => std::future::pending().await,
             }
         }
 
-        pub(in crate::run::signals) fn try_next(&mut self) -> Option<Arrival> {
+        pub(in crate::run::signals) fn try_next(&mut self) -> Option<ReceivedSignal> {
             self.0.try_recv().ok()
         }
     }

@@ -3,18 +3,18 @@
 use nix::sys::signal::Signal;
 
 use crate::options::Recipients;
-use crate::run::family::Reach;
-use crate::run::signals::Meaning;
+use crate::run::process_tree::Reach;
+use crate::run::signals::SignalIntent;
 use crate::status::Exit;
 
-pub(super) struct Forwarding {
+pub(super) struct SignalForwarding {
     recipients: Recipients,
     forwarded: Vec<Signal>,
     /// What the command's descendants get once the command is gone.
     withheld: Vec<(Signal, Reach)>,
 }
 
-impl Forwarding {
+impl SignalForwarding {
     pub(super) fn new(recipients: Recipients) -> Self {
         Self {
             recipients,
@@ -24,7 +24,7 @@ impl Forwarding {
     }
 
     /// Notes a signal that is meant for `reach`. Returns the processes that get it now.
-    pub(super) fn forward(&mut self, signal: Signal, reach: Reach) -> Reach {
+    pub(super) fn route(&mut self, signal: Signal, reach: Reach) -> Reach {
         if !self.has_forwarded(signal) {
             self.forwarded.push(signal);
         }
@@ -41,10 +41,10 @@ impl Forwarding {
     }
 
     /// Notes the end of the command. Returns the signals that the rest of the job gets now.
-    pub(super) fn command_ended(&mut self, exit: Exit) -> Vec<(Signal, Reach)> {
+    pub(super) fn on_command_ended(&mut self, exit: Exit) -> Vec<(Signal, Reach)> {
         self.recipients = Recipients::All;
         let ends_the_job = |(signal, _): &(Signal, Reach)| {
-            Meaning::of(*signal) == Meaning::End || exit == Exit::Signal(*signal as i32)
+            SignalIntent::of(*signal) == SignalIntent::End || exit == Exit::Signal(*signal as i32)
         };
         self.withheld.drain(..).filter(ends_the_job).collect()
     }
@@ -55,7 +55,7 @@ impl Forwarding {
 
     /// Whether no signal had a part in the end of the command. Its background processes then go on.
     pub(super) fn ended_by_itself(&self, exit: Exit) -> bool {
-        let is_custom = |signal: &Signal| Meaning::of(*signal) == Meaning::Custom;
+        let is_custom = |signal: &Signal| SignalIntent::of(*signal) == SignalIntent::Custom;
         match exit {
             Exit::Signal(_) => false,
             // After a successful exit, disregard a forwarded SIGUSR1 or SIGUSR2. Programs give

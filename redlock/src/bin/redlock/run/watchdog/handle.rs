@@ -13,11 +13,11 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::signal::unix::{self, SignalKind};
 
-use super::ARGUMENT;
+use super::WATCHDOG_FLAG;
 use super::link::{Link, Order, Report};
-use crate::output::Failure;
+use crate::output::FatalError;
 use crate::run::child;
-use crate::run::family::{self, Family, Reach, WATCHDOG_NAME};
+use crate::run::process_tree::{self, ProcessTree, Reach, WATCHDOG_NAME};
 
 /// A running watchdog. It kills the job if this is dropped.
 pub(crate) struct Watchdog {
@@ -27,7 +27,7 @@ pub(crate) struct Watchdog {
     program: OsString,
     command: Option<Pid>,
     /// The job, for the case that the watchdog dies.
-    family: Family,
+    processes: ProcessTree,
     has_died: bool,
 }
 
@@ -37,7 +37,7 @@ impl Watchdog {
         command: &[OsString],
         environment: &[(&str, Option<String>)],
     ) -> io::Result<Self> {
-        let family = Family::new();
+        let processes = ProcessTree::new();
         let children = unix::signal(SignalKind::child())?;
         let (ours, theirs) = UnixStream::pair()?;
         let mut link = Link::new(ours)?;
@@ -45,7 +45,7 @@ impl Watchdog {
         // and can pass it on to the job. The watchdog's own standard input must be the socket to
         // us, because safe Rust can take ownership of no other inherited descriptor.
         let input = rustix::io::dup(io::stdin())?;
-        let mut watchdog = Command::new(this_program());
+        let mut watchdog = Command::new(current_program_path());
         for (name, value) in environment {
             match value {
                 Some(value) => watchdog.env(name, value),
@@ -54,7 +54,7 @@ impl Watchdog {
         }
         let process = watchdog
             .arg0(OsStr::from_bytes(WATCHDOG_NAME.to_bytes()))
-            .args([ARGUMENT, &input.as_raw_fd().to_string()])
+            .args([WATCHDOG_FLAG, &input.as_raw_fd().to_string()])
             .stdin(OwnedFd::from(theirs))
             .spawn()?;
         // The `Command` holds the watchdog's end of the socket. Drop it, or we never see EOF.
@@ -66,7 +66,7 @@ impl Watchdog {
             children,
             program: command.first().cloned().unwrap_or_default(),
             command: None,
-            family,
+            processes,
             has_died: false,
         })
     }
@@ -82,12 +82,12 @@ impl Watchdog {
         self.command.is_some() || self.has_died
     }
 
-    pub(crate) async fn order(&mut self, order: Order) {
+    pub(crate) async fn send_order(&mut self, order: Order) {
         self.link.send(&order).await;
     }
 
     pub(crate) async fn signal(&mut self, signal: Signal, reach: Reach) {
-        self.order(Order::Signal(signal as i32, reach)).await;
+        self.send_order(Order::Signal(signal as i32, reach)).await;
     }
 
     /// Waits for the next report. Fails if the command cannot be started, or the watchdog has died.
@@ -95,17 +95,17 @@ impl Watchdog {
     /// # Cancel safety
     ///
     /// Cancel-safe: no report is lost.
-    pub(crate) async fn next(&mut self) -> Result<Report, Failure> {
+    pub(crate) async fn next_report(&mut self) -> Result<Report, FatalError> {
         let report = loop {
             tokio::select! {
                 report = self.link.receive() => break report,
-                _ = self.children.recv() => self.reap_children(),
+                _ = self.children.recv() => self.handle_sigchld(),
             }
         };
         match report {
             Some(Report::Refused(errno)) => {
                 let error = io::Error::from_raw_os_error(errno);
-                Err(child::start_failure(&self.program, &error))
+                Err(child::start_error(&self.program, &error))
             }
             Some(
                 report @ Report::Started {
@@ -114,33 +114,34 @@ impl Watchdog {
                 },
             ) => {
                 self.command = Some(Pid::from_raw(command));
-                self.family.follow(Pid::from_raw(command), has_own_group);
+                self.processes
+                    .track_command(Pid::from_raw(command), has_own_group);
                 Ok(report)
             }
             Some(report) => Ok(report),
             None => {
                 self.has_died = true;
                 let cause = "its watchdog process died";
-                Err(Failure::system("the command was killed", &cause))
+                Err(FatalError::system("the command was killed", &cause))
             }
         }
     }
 
     /// Ends the watchdog, and leaves the job's background processes alone. If the watchdog has
     /// died, kills the job in its place.
-    pub(crate) async fn dismiss(&mut self) {
+    pub(crate) async fn shut_down(&mut self) {
         if self.has_died {
-            return self.family.kill_and_wait().await;
+            return self.processes.kill_and_wait().await;
         }
-        self.order(Order::Leave).await;
+        self.send_order(Order::Leave).await;
         let _ = self.process.wait();
     }
 
     /// Continues a watchdog that was stopped. Reaps the orphans that the first process of a
     /// container inherits.
-    fn reap_children(&mut self) {
-        for (child, change) in family::changed_children().changes {
-            if matches!(change, family::Change::Stopped(_))
+    fn handle_sigchld(&mut self) {
+        for (child, change) in process_tree::reap_children().changes {
+            if matches!(change, process_tree::ChildEvent::Stopped(_))
                 && u32::try_from(child.as_raw()) == Ok(self.process.id())
             {
                 let _ = kill(child, Signal::SIGCONT);
@@ -150,7 +151,7 @@ impl Watchdog {
 }
 
 /// Returns the file of this program.
-fn this_program() -> PathBuf {
+fn current_program_path() -> PathBuf {
     // Prefer `/proc/self/exe`, because it still leads to this program after an upgrade has replaced
     // the file.
     let running = PathBuf::from("/proc/self/exe");

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::UnixStream;
 
-use crate::run::family::Reach;
+use crate::run::process_tree::Reach;
 use crate::status::Exit;
 
 /// What `redlock` tells the watchdog. Signals are numbers.

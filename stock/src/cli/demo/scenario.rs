@@ -12,12 +12,12 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::arguments::Demo;
-use super::article::{Article, catalogue};
-use super::buyer::LIMIT;
+use super::buyer::MAX_UNITS_PER_CUSTOMER;
 use super::crashes::Crashes;
-use super::instances::{INSTANCES, Instances, State};
+use super::instances::{INSTANCE_COUNT, Instances, State};
+use super::item::{Item, sku_sequence};
 use super::nodes::Nodes;
-use super::report::{ArticleResult, PROTECTED, Report, UNPROTECTED, per_second};
+use super::report::{ItemResult, PROTECTED_TITLE, Report, UNPROTECTED_TITLE, per_second};
 use super::sale::Sale;
 use super::screen::Screen;
 use super::tally::Figures;
@@ -26,18 +26,18 @@ use crate::service::Service;
 use crate::settings::RepositoryKind;
 
 /// How long the protected sale lasts if there is no terminal for Ctrl-C, in seconds.
-const UNATTENDED: u64 = 10;
+const UNATTENDED_SALE_SECONDS: u64 = 10;
 
 /// How long the unprotected sale lasts at most.
-const UNPROTECTED_AT_MOST: Duration = Duration::from_secs(15);
+const MAX_UNPROTECTED_DURATION: Duration = Duration::from_secs(15);
 
 /// How often the figures are updated.
-const TICK: Duration = Duration::from_millis(400);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(400);
 
-const STOPPED: &str = "the demo was stopped before the protected sale started";
+const STOPPED_EARLY_MESSAGE: &str = "the demo was stopped before the protected sale started";
 
 /// What both sales share.
-pub(super) struct Stage<'a> {
+pub(super) struct Scenario<'a> {
     pub(super) demo: &'a Demo,
     /// The service of the control room.
     pub(super) service: &'a Service,
@@ -49,82 +49,82 @@ pub(super) struct Stage<'a> {
     pub(super) stop: &'a CancellationToken,
 }
 
-impl Stage<'_> {
+impl Scenario<'_> {
     /// Runs both sales.
-    pub(super) async fn play(&self) -> anyhow::Result<Report> {
+    pub(super) async fn run(&self) -> anyhow::Result<Report> {
         let instance = self.service.inventory().instance();
         let nodes = (instance.kind() == RepositoryKind::Redlock)
             .then(|| Nodes::new(self.service, instance.locks(), self.screen));
         if let Some(nodes) = &nodes {
-            nodes.check().await?;
+            nodes.check_quorum().await?;
         }
-        let mut skus = catalogue(self.prefix);
-        let article = self.create(&mut skus).await?;
-        let announced = self.stop.run_until_cancelled(self.announce(&article)).await;
-        announced.context(STOPPED)?;
+        let mut skus = sku_sequence(self.prefix);
+        let item = self.create_item(&mut skus).await?;
+        let announced = self.stop.run_until_cancelled(self.announce(&item)).await;
+        announced.context(STOPPED_EARLY_MESSAGE)?;
 
-        let unprotected = self.sell_unprotected(article).await?;
-        self.screen.say(&unprotected.summary());
+        let unprotected = self.sell_unprotected(item).await?;
+        self.screen.print_event(&unprotected.unprotected_summary());
         if let Some(nodes) = &nodes {
-            let ready = self.stop.run_until_cancelled(nodes.ready()).await;
-            ready.context(STOPPED)??;
+            let ready = self.stop.run_until_cancelled(nodes.wait_for_quorum()).await;
+            ready.context(STOPPED_EARLY_MESSAGE)??;
         }
-        anyhow::ensure!(!self.stop.is_cancelled(), STOPPED);
+        anyhow::ensure!(!self.stop.is_cancelled(), STOPPED_EARLY_MESSAGE);
         self.sell_protected(skus, unprotected, nodes.as_ref()).await
     }
 
     /// Says what is about to happen, in the control room and on the terminal. Gives visitors time
     /// to open the page.
-    async fn announce(&self, first: &Article) {
+    async fn announce(&self, first: &Item) {
         let text = format!(
             "Two flash sales are about to start, with {} buyers at a time. The first is \
              unprotected, to show how a shop oversells. The second is protected, and must not \
              oversell even when instances are killed.",
             self.demo.buyers
         );
-        let sales = [figures(UNPROTECTED, first)];
+        let sales = [current_figures(UNPROTECTED_TITLE, first)];
         let state = json!({ "text": text, "is_over": false, "sales": sales });
         self.service.show(state).await;
-        self.screen.say(&text);
+        self.screen.print_event(&text);
         let url = self.service.url();
         self.screen.announce(url, self.demo.open).await;
     }
 
-    async fn create(&self, skus: &mut impl Iterator<Item = String>) -> anyhow::Result<Article> {
+    async fn create_item(&self, skus: &mut impl Iterator<Item = String>) -> anyhow::Result<Item> {
         let sku = skus.next().context("the catalogue is empty")?;
-        Ok(Article::create(self.service.inventory(), &sku, self.demo.stock).await?)
+        Ok(Item::create(self.service.inventory(), &sku, self.demo.stock).await?)
     }
 
-    async fn sell_unprotected(&self, article: Article) -> anyhow::Result<ArticleResult> {
+    async fn sell_unprotected(&self, item: Item) -> anyhow::Result<ItemResult> {
         let text = format!(
-            "First unprotected: {INSTANCES} instances read the stock, sell, and overwrite each other's changes."
+            "First unprotected: {INSTANCE_COUNT} instances read the stock, sell, and overwrite each other's changes."
         );
-        self.screen.say(&text);
+        self.screen.print_event(&text);
         let inventory = self.service.inventory();
-        let began = Instant::now();
+        let started = Instant::now();
         let end = self.stop.child_token();
         let show = async {
             loop {
-                let figures = figures(UNPROTECTED, &article);
-                self.screen.show(&figures.to_string());
+                let figures = current_figures(UNPROTECTED_TITLE, &item);
+                self.screen.set_status_line(&figures.to_string());
                 let state = json!({ "text": text, "is_over": false, "sales": [figures] });
                 self.service.show(state).await;
-                sleep(TICK).await;
+                sleep(REFRESH_INTERVAL).await;
             }
         };
         let store = inventory.instance().store();
         tokio::select! {
-            sold = unprotected::sell(store, &article, self.demo.buyers, &end) => sold?,
-            never = end_after(Some(UNPROTECTED_AT_MOST), &end) => match never {},
+            sold = unprotected::sell(store, &item, self.demo.buyers, &end) => sold?,
+            never = end_after(Some(MAX_UNPROTECTED_DURATION), &end) => match never {},
             () = show => {}
         }
-        Ok(ArticleResult::of(UNPROTECTED, &article, began.elapsed(), inventory).await)
+        Ok(ItemResult::read(UNPROTECTED_TITLE, &item, started.elapsed(), inventory).await)
     }
 
     async fn sell_protected(
         &self,
         mut skus: impl Iterator<Item = String>,
-        unprotected: ArticleResult,
+        unprotected: ItemResult,
         nodes: Option<&Nodes<'_>>,
     ) -> anyhow::Result<Report> {
         let sale = Sale {
@@ -132,15 +132,15 @@ impl Stage<'_> {
             instances: self.instances.clone(),
             requests: self.service.requests().clone(),
             buyers: self.demo.buyers,
-            article: Mutex::new(Arc::new(self.create(&mut skus).await?)),
+            item: Mutex::new(Arc::new(self.create_item(&mut skus).await?)),
             end: self.stop.child_token(),
         };
-        let unattended = (!std::io::stdin().is_terminal()).then_some(UNATTENDED);
+        let unattended = (!std::io::stdin().is_terminal()).then_some(UNATTENDED_SALE_SECONDS);
         let seconds = self.demo.seconds.or(unattended);
         for sentence in self.explanation().split_inclusive(". ") {
-            self.screen.say(sentence.trim_end());
+            self.screen.print_event(sentence.trim_end());
         }
-        self.screen.say(&match seconds {
+        self.screen.print_event(&match seconds {
             Some(seconds) => format!("The sale ends after {seconds} s."),
             None => "Ctrl-C ends the sale.".to_owned(),
         });
@@ -148,10 +148,10 @@ impl Stage<'_> {
         let protected = tokio::select! {
             results = sale.run(skus, self.screen) => results,
             never = end_after(seconds.map(Duration::from_secs), &sale.end) => match never {},
-            never = self.show(&sale, &unprotected.figures) => match never {},
+            never = self.show_progress(&sale, &unprotected.figures) => match never {},
             never = crashes.kill_writers() => match never {},
-            never = crashes.obey(self.service.instance_commands()) => match never {},
-            never = fail(nodes) => match never {},
+            never = crashes.handle_commands(self.service.instance_commands()) => match never {},
+            never = fail_nodes(nodes) => match never {},
         };
         Ok(Report {
             unprotected,
@@ -165,43 +165,43 @@ impl Stage<'_> {
     fn explanation(&self) -> String {
         let instance = self.service.inventory().instance();
         let nodes = instance.locks().redlock.votes().nodes();
-        let speed = match instance.kind() {
+        let strategy = match instance.kind() {
             RepositoryKind::Redlock => format!(
-                "A lock on {nodes} nodes elects one writer, which commits the orders of all {INSTANCES} instances together."
+                "A lock on {nodes} nodes elects one writer, which commits the orders of all {INSTANCE_COUNT} instances together."
             ),
             RepositoryKind::RowLock => {
-                format!("{INSTANCES} instances take turns under row locks.")
+                format!("{INSTANCE_COUNT} instances take turns under row locks.")
             }
             RepositoryKind::Resident => {
                 "Orders with a limit go to the database, even with resident records.".to_owned()
             }
         };
         format!(
-            "Now protected: each transaction checks the stock and the limit of {LIMIT} per \
-             customer. {speed}"
+            "Now protected: each transaction checks the stock and the limit of {MAX_UNITS_PER_CUSTOMER} per \
+             customer. {strategy}"
         )
     }
 
     /// Shows the figures and the writer, on the terminal and in the control room.
-    async fn show(&self, sale: &Sale, unprotected: &Figures) -> Infallible {
+    async fn show_progress(&self, sale: &Sale, unprotected: &Figures) -> Infallible {
         let text = self.explanation();
         let mut writer = None;
         let mut rate = 0;
         loop {
-            let article = sale.article();
-            let figures = figures(PROTECTED, &article);
+            let item = sale.item();
+            let figures = current_figures(PROTECTED_TITLE, &item);
             if sale.is_selling() {
-                rate = per_second(figures.orders, article.age());
+                rate = per_second(figures.orders, item.age());
             }
-            let states = sale.states();
-            let elected = states.iter().position(|it| *it == State::Writer);
+            let states = sale.instance_states();
+            let elected = states.iter().position(|state| *state == State::Writer);
             if let Some(index) = elected.filter(|_| elected != writer) {
                 self.screen
-                    .say(&format!("instance-{} is the writer", index + 1));
+                    .print_event(&format!("instance-{} is the writer", index + 1));
             }
             writer = elected;
             self.screen
-                .show(&format!("{figures}, {rate} orders a second"));
+                .set_status_line(&format!("{figures}, {rate} orders a second"));
             let state = json!({
                 "text": text,
                 "is_over": false,
@@ -210,21 +210,21 @@ impl Stage<'_> {
                 "instances": states,
             });
             self.service.show(state).await;
-            sleep(TICK).await;
+            sleep(REFRESH_INTERVAL).await;
         }
     }
 }
 
-fn figures(title: &'static str, article: &Article) -> Figures {
-    Figures::new(title, &article.sku, article.units, &article.tally())
+fn current_figures(title: &'static str, item: &Item) -> Figures {
+    Figures::new(title, &item.sku, item.units, &item.tally())
 }
 
 /// Makes lock nodes fail during the sale, if there are any.
-async fn fail(nodes: Option<&Nodes<'_>>) -> Infallible {
+async fn fail_nodes(nodes: Option<&Nodes<'_>>) -> Infallible {
     match nodes {
         Some(nodes) => tokio::select! {
-            never = nodes.fail() => never,
-            never = nodes.tell() => never,
+            never = nodes.inject_failures() => never,
+            never = nodes.report_changes() => never,
         },
         None => std::future::pending().await,
     }

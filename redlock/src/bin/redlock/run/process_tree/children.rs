@@ -7,37 +7,37 @@ use crate::status::Exit;
 
 /// What has happened to a child process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Change {
+pub(crate) enum ChildEvent {
     Ended(Exit),
     Stopped(i32),
 }
 
 /// The news about the children of this process.
-pub(crate) struct Children {
-    pub(crate) changes: Vec<(Pid, Change)>,
-    pub(crate) are_left: bool,
+pub(crate) struct ReapedChildren {
+    pub(crate) changes: Vec<(Pid, ChildEvent)>,
+    pub(crate) any_left: bool,
 }
 
 /// Reaps the children that have ended, and finds those that have stopped.
-pub(crate) fn changed_children() -> Children {
+pub(crate) fn reap_children() -> ReapedChildren {
     let mut changes = Vec::new();
-    let are_left = loop {
+    let any_left = loop {
         let (child, status) = match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
             Ok(Some(changed)) => changed,
             Ok(None) => break true,
             Err(error) => break error != rustix::io::Errno::CHILD,
         };
         let change = match (status.stopping_signal(), status.terminating_signal()) {
-            (Some(signal), _) => Change::Stopped(signal),
-            (None, Some(signal)) => Change::Ended(Exit::Signal(signal)),
+            (Some(signal), _) => ChildEvent::Stopped(signal),
+            (None, Some(signal)) => ChildEvent::Ended(Exit::Signal(signal)),
             (None, None) => {
                 let code = status.exit_status().and_then(|code| code.try_into().ok());
-                Change::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
+                ChildEvent::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
             }
         };
         changes.push((Pid::from_raw(child.as_raw_nonzero().get()), change));
     };
-    Children { changes, are_left }
+    ReapedChildren { changes, any_left }
 }
 
 /// Makes orphaned descendants the children of this process. False if the system cannot.

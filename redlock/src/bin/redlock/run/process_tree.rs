@@ -17,16 +17,16 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use self::children::adopt_orphans;
-pub(crate) use self::children::{Change, changed_children};
+pub(crate) use self::children::{ChildEvent, reap_children};
 pub(crate) use self::table::WATCHDOG_NAME;
-use self::table::{Process, Source, State};
+use self::table::{Process, ProcessSource, ProcessState};
 
 /// A process that survives SIGKILL for this long hangs in the kernel, or belongs to another user.
-pub(crate) const KILLED: Duration = Duration::from_secs(5);
+pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often to check whether killed processes have ended.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often to look for processes that were started while their parents were being stopped.
-const FREEZES: usize = 8;
+const MAX_FREEZE_PASSES: usize = 8;
 
 /// Which processes of a job get a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,10 +43,10 @@ pub(crate) enum Reach {
 }
 
 /// The command and its descendants.
-pub(crate) struct Family {
-    source: Option<Source>,
+pub(crate) struct ProcessTree {
+    source: Option<ProcessSource>,
     /// Whether orphans become children of this process.
-    adopts: bool,
+    adopts_orphans: bool,
     /// The process group of `redlock`, which may have processes of the caller too.
     callers_group: Pid,
     /// Whether that group was made for `redlock`, so that its orphans are the job's.
@@ -60,16 +60,16 @@ pub(crate) struct Family {
     has_children: bool,
 }
 
-impl Family {
+impl ProcessTree {
     /// Prepares this process to be an ancestor of a job.
     pub(crate) fn new() -> Self {
-        let source = Source::find();
+        let source = ProcessSource::detect();
         Self {
             source,
             // Become the parent of the job's orphaned processes, unless `ps` lists the processes.
             // Systems other than Linux use `ps` and cannot adopt orphans. Tying the two together
             // lets a test on Linux run the same code as those systems.
-            adopts: source != Some(Source::Ps) && adopt_orphans(),
+            adopts_orphans: source != Some(ProcessSource::Ps) && adopt_orphans(),
             callers_group: getpgrp(),
             is_group_ours: getpgrp() == getppid(),
             command: None,
@@ -85,7 +85,7 @@ impl Family {
     }
 
     /// Notes that the command has started.
-    pub(crate) fn follow(&mut self, command: Pid, has_own_group: bool) {
+    pub(crate) fn track_command(&mut self, command: Pid, has_own_group: bool) {
         self.command = Some(command);
         self.own_group = has_own_group.then_some(command);
     }
@@ -105,7 +105,7 @@ impl Family {
         // List the processes before sending the signal, so that processes which a signal handler
         // starts do not get it.
         self.find_members();
-        let nested = nested_jobs(&self.members, signal);
+        let nested = nested_job_members(&self.members, signal);
         let has_nested = |group: &Pid| nested.iter().any(|member| member.group == *group);
         let whole_group = self.own_group.filter(|group| !has_nested(group));
         if let Some(group) = whole_group {
@@ -113,13 +113,13 @@ impl Family {
         }
         for member in &self.members {
             let gets_it_anyway = Some(member.group) == whole_group || nested.contains(member);
-            if !gets_it_anyway && self.reaches(reach, member) {
+            if !gets_it_anyway && self.is_recipient(reach, member) {
                 let _ = kill(member.pid, signal);
             }
         }
     }
 
-    fn reaches(&self, reach: Reach, member: &Process) -> bool {
+    fn is_recipient(&self, reach: Reach, member: &Process) -> bool {
         match reach {
             _ if Some(member.group) == self.own_group => true,
             Reach::All => true,
@@ -134,7 +134,10 @@ impl Family {
     /// Returns a process that this one may not signal, because it belongs to another user.
     pub(crate) fn forbidden_process(&mut self) -> Option<Pid> {
         self.find_members();
-        let alive = self.members.iter().filter(|it| it.state != State::Dead);
+        let alive = self
+            .members
+            .iter()
+            .filter(|member| member.state != ProcessState::Dead);
         // Check the command even if the scan has missed it, because `/proc` may hide the processes
         // of other users.
         let mut pids = alive.map(|member| member.pid).chain(self.command);
@@ -144,7 +147,7 @@ impl Family {
     /// Stops every process.
     pub(crate) fn freeze(&mut self) {
         let mut stopped = BTreeSet::new();
-        for _ in 0..FREEZES {
+        for _ in 0..MAX_FREEZE_PASSES {
             self.signal(Signal::SIGSTOP, Reach::All);
             let known = stopped.len();
             stopped.extend(self.members.iter().map(|member| member.pid));
@@ -159,37 +162,37 @@ impl Family {
         // Kill the command's process group at once, because `signal` begins with a slow scan of all
         // processes. Do so only if orphans become our children. Otherwise the scan could no longer
         // trace a process outside the group, once its parent is dead.
-        if let Some(group) = self.own_group.filter(|_| self.adopts) {
+        if let Some(group) = self.own_group.filter(|_| self.adopts_orphans) {
             let _ = killpg(group, Signal::SIGKILL);
         }
         self.signal(Signal::SIGKILL, Reach::All);
     }
 
-    /// Kills every process, and waits until they are gone, at most [`KILLED`].
+    /// Kills every process, and waits until they are gone, at most [`KILL_TIMEOUT`].
     pub(crate) async fn kill_and_wait(&mut self) {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             // Kill again in each pass, because a process may have started a child just before it
             // died.
             self.kill();
             self.reap();
-            if self.is_gone() || began.elapsed() > KILLED {
+            if self.is_gone() || started.elapsed() > KILL_TIMEOUT {
                 return;
             }
-            sleep(POLL_INTERVAL).await;
+            sleep(EXIT_POLL_INTERVAL).await;
         }
     }
 
     /// Reaps the children of this process. Returns what has happened to the command.
-    pub(crate) fn reap(&mut self) -> Vec<Change> {
-        let children = changed_children();
-        self.has_children = children.are_left;
+    pub(crate) fn reap(&mut self) -> Vec<ChildEvent> {
+        let children = reap_children();
+        self.has_children = children.any_left;
         let changes: Vec<_> = children
             .changes
             .into_iter()
             .filter_map(|(child, change)| (Some(child) == self.command).then_some(change))
             .collect();
-        let has_ended = |change: &Change| matches!(change, Change::Ended(_));
+        let has_ended = |change: &ChildEvent| matches!(change, ChildEvent::Ended(_));
         if changes.iter().any(has_ended) {
             self.command = None;
         }
@@ -200,7 +203,7 @@ impl Family {
 
     /// Whether every process had ended at the last [`reap`](Self::reap).
     pub(crate) fn is_gone(&mut self) -> bool {
-        if self.has_children || self.adopts {
+        if self.has_children || self.adopts_orphans {
             return !self.has_children;
         }
         if self.source.is_none() {
@@ -210,7 +213,7 @@ impl Family {
             && self
                 .members
                 .iter()
-                .all(|member| member.state == State::Dead)
+                .all(|member| member.state == ProcessState::Dead)
     }
 
     /// Whether no process is known to run.
@@ -219,18 +222,18 @@ impl Family {
             && self
                 .members
                 .iter()
-                .all(|member| member.state != State::Running)
+                .all(|member| member.state != ProcessState::Running)
     }
 
     /// Whether a process that has fallen silent is stopped. Without a list, its silence must do.
-    pub(crate) fn has_stopped(&self, pid: Pid) -> bool {
+    pub(crate) fn is_process_stopped(&self, pid: Pid) -> bool {
         let process = self.source.and_then(|source| source.process(pid));
-        process.is_none_or(|process| process.state == State::Stopped)
+        process.is_none_or(|process| process.state == ProcessState::Stopped)
     }
 
     /// Notes the present processes, if they could not be found as orphans.
-    pub(crate) fn remember(&mut self) {
-        if !self.adopts {
+    pub(crate) fn remember_members(&mut self) {
+        if !self.adopts_orphans {
             self.find_members();
         }
     }
@@ -245,7 +248,8 @@ impl Family {
         if !self.find_members() {
             return false;
         }
-        let stopped = |member: &&Process| member.group == command && member.state == State::Stopped;
+        let stopped =
+            |member: &&Process| member.group == command && member.state == ProcessState::Stopped;
         // Check only the first stopped process. The list has parents before their children, so if
         // that process is not the command, the command is still running.
         let first = self.members.iter().find(stopped);
@@ -254,7 +258,7 @@ impl Family {
 
     /// Finds the members. False if the processes cannot be listed.
     fn find_members(&mut self) -> bool {
-        let Some(mut others) = self.source.and_then(Source::processes) else {
+        let Some(mut others) = self.source.and_then(ProcessSource::processes) else {
             self.members.retain(|member| kill(member.pid, None).is_ok());
             return false;
         };
@@ -263,7 +267,7 @@ impl Family {
             .extract_if(.., |other| other.parent == this)
             .collect();
         add_descendants(&mut members, &mut others);
-        if !self.adopts {
+        if !self.adopts_orphans {
             let leader = others.iter().find(|other| other.pid == self.callers_group);
             let caller = leader.map(|leader| leader.parent);
             members.extend(others.extract_if(.., |other| {
@@ -293,7 +297,7 @@ impl Family {
 
 /// Returns the `members` that a nested `redlock run` forwards `signal` to. Many programs take a
 /// second SIGTERM for an order to stop at once.
-fn nested_jobs(members: &[Process], signal: Signal) -> Vec<Process> {
+fn nested_job_members(members: &[Process], signal: Signal) -> Vec<Process> {
     let mut nested = Vec::new();
     if !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP | Signal::SIGCONT) {
         let mut others = members.to_vec();

@@ -15,12 +15,12 @@ pub(super) struct Process {
     pub(super) pid: Pid,
     pub(super) parent: Pid,
     pub(super) group: Pid,
-    pub(super) state: State,
+    pub(super) state: ProcessState,
     pub(super) is_watchdog: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum ProcessState {
     Running,
     Stopped,
     Dead,
@@ -28,14 +28,14 @@ pub(super) enum State {
 
 /// Where the list comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum ProcessSource {
     Proc,
     Ps,
 }
 
-impl Source {
+impl ProcessSource {
     /// Returns the source that works here.
-    pub(super) fn find() -> Option<Self> {
+    pub(super) fn detect() -> Option<Self> {
         // Use `/proc` only if it shows our own pid. A `/proc` from another PID namespace lists
         // other processes under the same numbers.
         match read_stat("self") {
@@ -55,7 +55,10 @@ impl Source {
     pub(super) fn process(self, pid: Pid) -> Option<Process> {
         match self {
             Self::Proc => read_stat(&pid.to_string()),
-            Self::Ps => self.processes()?.into_iter().find(|it| it.pid == pid),
+            Self::Ps => self
+                .processes()?
+                .into_iter()
+                .find(|process| process.pid == pid),
         }
     }
 }
@@ -81,7 +84,7 @@ fn parse_stat(stat: &str) -> Option<Process> {
     let (pid, rest) = stat.split_once(" (")?;
     let (name, fields) = rest.rsplit_once(')')?;
     let fields = fields.split_ascii_whitespace().take(3);
-    parse(std::iter::once(pid).chain(fields).chain([name]))
+    parse_fields(std::iter::once(pid).chain(fields).chain([name]))
 }
 
 fn run_ps(program: &str) -> Option<Vec<Process>> {
@@ -98,19 +101,19 @@ fn run_ps(program: &str) -> Option<Vec<Process>> {
     let text = String::from_utf8_lossy(&output.stdout);
     let processes = text
         .lines()
-        .filter_map(|line| parse(line.split_ascii_whitespace()))
+        .filter_map(|line| parse_fields(line.split_ascii_whitespace()))
         .filter(|process| process.pid != itself);
     output.status.success().then(|| processes.collect())
 }
 
 /// Parses the fields `pid state parent group name`.
-fn parse<'a>(mut fields: impl Iterator<Item = &'a str>) -> Option<Process> {
+fn parse_fields<'a>(mut fields: impl Iterator<Item = &'a str>) -> Option<Process> {
     let id = |field: Option<&str>| Some(Pid::from_raw(field?.parse().ok()?));
     let pid = id(fields.next())?;
     let state = match fields.next()?.chars().next()? {
-        'Z' | 'X' | 'x' => State::Dead,
-        'T' | 't' => State::Stopped,
-        _ => State::Running,
+        'Z' | 'X' | 'x' => ProcessState::Dead,
+        'T' | 't' => ProcessState::Stopped,
+        _ => ProcessState::Running,
     };
     Some(Process {
         pid,
@@ -129,13 +132,16 @@ mod tests {
     fn proc_stat_parsing_handles_process_names_with_spaces_and_parentheses() {
         let process = parse_stat("42 (a) Z 1 (b)) S 7 40 42 0").unwrap();
         let ids = [process.pid, process.parent, process.group].map(Pid::as_raw);
-        assert_eq!((ids, process.state), ([42, 7, 40], State::Running));
-        assert_eq!(parse_stat("42 (a) Z 7 0").unwrap().state, State::Dead);
+        assert_eq!((ids, process.state), ([42, 7, 40], ProcessState::Running));
+        assert_eq!(
+            parse_stat("42 (a) Z 7 0").unwrap().state,
+            ProcessState::Dead
+        );
     }
 
     #[test]
     fn ps_output_parsing_ignores_extra_letters_after_the_process_state() {
-        let process = parse("  42 T+s   7  40".split_ascii_whitespace()).unwrap();
-        assert_eq!(process.state, State::Stopped);
+        let process = parse_fields("  42 T+s   7  40".split_ascii_whitespace()).unwrap();
+        assert_eq!(process.state, ProcessState::Stopped);
     }
 }

@@ -6,32 +6,32 @@ use futures_util::future::join_all;
 use redlock::{Cause, LockState, Redlock, Resource};
 
 use crate::output::{self, Output};
-use crate::run::target::Target;
+use crate::run::target::LockTarget;
 
 /// The variable with the names of the run around this process.
-pub(crate) const RESOURCE: &str = "REDLOCK_RESOURCE";
+pub(crate) const RESOURCE_VAR: &str = "REDLOCK_RESOURCE";
 /// The variable with the names of the runs around that one.
-pub(crate) const OUTER: &str = "REDLOCK_OUTER_RESOURCE";
+pub(crate) const OUTER_RESOURCE_VAR: &str = "REDLOCK_OUTER_RESOURCE";
 
 /// Returns the names that outer runs have locked, one on each line. `None` if this run is not
 /// nested.
 pub(crate) fn outer_names() -> Option<String> {
-    let nearest = env::var(RESOURCE).ok()?;
-    Some(match env::var(OUTER) {
+    let nearest = env::var(RESOURCE_VAR).ok()?;
+    Some(match env::var(OUTER_RESOURCE_VAR) {
         Ok(others) => format!("{others}\n{nearest}"),
         Err(_) => nearest,
     })
 }
 
 /// Warns if this run cannot get its lock while an outer run lasts.
-pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &Target<'_>, output: Output) {
+pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &LockTarget<'_>, output: Output) {
     let Some(outer) = outer_names() else { return };
     let is_outer = |name: &&String| outer.lines().any(|line| line == *name);
     let mut blocked = Vec::new();
     for choice in target.choices() {
         // Ask the nodes too, because the outer run may use other nodes or another key prefix.
         let names: Resource = choice.names().iter().filter(is_outer).collect();
-        let held = held_names(redlock, target, &names).await;
+        let held = read_blocking_names(redlock, target, &names).await;
         if held.is_empty() {
             return;
         }
@@ -40,33 +40,40 @@ pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &Target<'_>, ou
     output.warn(&format!(
         "the outer `redlock run` holds `{}`, and locks are not reentrant, so this run cannot \
          acquire it; lock each name only once",
-        output::name(&blocked.join(", "))
+        output::escape_name(&blocked.join(", "))
     ));
 }
 
 /// Returns the names that have kept `target` out. Of several names, these are the ones that are
 /// held now. Empty for slots.
-pub(crate) async fn held(redlock: &Redlock, target: &Target<'_>) -> Vec<String> {
+pub(crate) async fn blocking_names(redlock: &Redlock, target: &LockTarget<'_>) -> Vec<String> {
     match &target.choices()[..] {
-        _ if matches!(target, Target::Slots { .. }) => Vec::new(),
-        [several] if several.names().len() > 1 => held_names(redlock, target, several).await,
+        _ if matches!(target, LockTarget::Slots { .. }) => Vec::new(),
+        [several] if several.names().len() > 1 => {
+            read_blocking_names(redlock, target, several).await
+        }
         choices => choices.iter().flat_map(Resource::names).cloned().collect(),
     }
 }
 
 /// Reads the state of each name of `resource`, and returns those that keep `target` out.
-async fn held_names(redlock: &Redlock, target: &Target<'_>, resource: &Resource) -> Vec<String> {
-    let may_share = |owner: &str| owner == "redlock:shared" && matches!(target, Target::Shared(_));
+async fn read_blocking_names(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    resource: &Resource,
+) -> Vec<String> {
+    let may_share =
+        |owner: &str| owner == "redlock:shared" && matches!(target, LockTarget::Shared(_));
     // Unlike an inspection, a watch does not wait for a node that hangs.
-    let keeps_out = async |name: &String| match redlock.watch(name).changed().await {
+    let is_blocking = async |name: &String| match redlock.watch(name).changed().await {
         LockState::Held { owner, .. } => !may_share(&owner),
-        LockState::Unknown { nodes, .. } => nodes.iter().any(|it| it.cause == Cause::WrongType),
+        LockState::Unknown { nodes, .. } => nodes.iter().any(|node| node.cause == Cause::WrongType),
         _ => false,
     };
     let names = resource.names();
     let findings = names
         .iter()
-        .zip(join_all(names.iter().map(keeps_out)).await);
+        .zip(join_all(names.iter().map(is_blocking)).await);
     let held = findings.filter(|(_, is_held)| *is_held);
     held.map(|(name, _)| name.clone()).collect()
 }

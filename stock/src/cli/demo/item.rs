@@ -10,7 +10,7 @@ use super::tally::Tally;
 use crate::domain::operation::StockKey;
 use crate::inventory::{Error, Inventory};
 
-const MODELS: [&str; 10] = [
+const PRODUCT_NAMES: [&str; 10] = [
     "SNEAKER", "HOODIE", "CONSOLE", "VINYL", "WATCH", "JACKET", "CAMERA", "PHONE", "BAG", "CAP",
 ];
 
@@ -20,15 +20,15 @@ const COLOURS: [&str; 10] = [
 
 /// The SKUs that go on sale, one after another. The list ends, so that a forgotten demo cannot fill
 /// the disk.
-pub(super) fn catalogue(prefix: &str) -> impl Iterator<Item = String> {
-    MODELS
+pub(super) fn sku_sequence(prefix: &str) -> impl Iterator<Item = String> {
+    PRODUCT_NAMES
         .into_iter()
-        .flat_map(move |model| COLOURS.map(|colour| format!("{prefix}{model}-{colour}")))
+        .flat_map(move |product| COLOURS.map(|colour| format!("{prefix}{product}-{colour}")))
 }
 
 /// An article on sale.
 #[derive(Debug)]
-pub(super) struct Article {
+pub(super) struct Item {
     pub(super) sku: String,
     pub(super) key: StockKey,
     pub(super) units: u64,
@@ -39,7 +39,7 @@ pub(super) struct Article {
     tally: Mutex<Tally>,
 }
 
-impl Article {
+impl Item {
     /// Creates the record of an article. Safe to retry.
     pub(super) async fn create(
         inventory: &Inventory,
@@ -59,7 +59,7 @@ impl Article {
     }
 
     /// The id of a new order.
-    pub(super) fn next_order(&self) -> String {
+    pub(super) fn next_order_id(&self) -> String {
         let number = self.orders.fetch_add(1, Ordering::Relaxed) + 1;
         format!("{}-{number}", self.sku)
     }

@@ -24,7 +24,7 @@ async fn main() -> anyhow::Result<()> {
 pub(crate) async fn lesson(url: &str) -> anyhow::Result<()> {
     let redlock = Redlock::builder()
         .nodes([url])
-        // The restart of a shard goes unnoticed, so the restart guard could protect nothing.
+        // The client cannot detect that a shard has restarted, so the restart guard would not help.
         .restart_guard(RestartGuard::Off)
         // By default, a cluster keeps the token counter of every name for a day.
         .remember_tokens(Duration::from_secs(10 * 60))

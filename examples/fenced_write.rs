@@ -1,7 +1,7 @@
-//! A write to MySQL that is refused if its lock was lost.
+//! A write to MySQL that is rejected if its lock was lost.
 //!
 //! No lock can stop a process that was paused between its last check of the lease and its write.
-//! The database can: each row stores the largest fencing token so far, and refuses smaller ones. A
+//! The database can: each row stores the largest fencing token so far, and rejects smaller ones. A
 //! new holder first *claims* the row with its token, and then reads it. Otherwise it could read a
 //! value that an older holder is about to overwrite.
 //!
@@ -134,8 +134,8 @@ impl Prices {
         Ok(Self { pool, id })
     }
 
-    /// Refuses smaller tokens from now on, and returns the price. `None` if a larger token has come
-    /// before.
+    /// Makes the row reject smaller tokens from now on, and returns the price. Returns `None` if a
+    /// larger token has already claimed the row.
     async fn claim(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
         let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence <= ?";
@@ -151,7 +151,8 @@ impl Prices {
         self.read().await.map(Some)
     }
 
-    /// Whether the write was accepted.
+    /// Sets the price, unless another token has claimed the row since. Returns whether the write
+    /// was accepted.
     async fn write(&self, price: i64, token: FencingToken) -> anyhow::Result<bool> {
         let write = "UPDATE redlock_example_prices SET price = ? WHERE id = ? AND fence = ?";
         let written = sqlx::query(write)

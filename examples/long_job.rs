@@ -1,9 +1,9 @@
 //! A job that takes longer than its lease, and one that loses it.
 //!
-//! The lease is short, so other clients soon notice a dead process. Renewal keeps it as long as the
-//! job runs. If the lock is lost, the job is cancelled at its next await, so it never runs beside
-//! the next holder's. Run it with `cargo run -p examples --example long_job`. Set `REDLOCK_NODES`
-//! to use your own nodes.
+//! The lease is short, so other clients soon notice a dead process. Renewals keep the lease alive
+//! for as long as the job runs. If the lock is lost, the job is cancelled at its next await, so it
+//! never runs at the same time as the next holder's job. Run it with `cargo run -p examples
+//! --example long_job`. Set `REDLOCK_NODES` to use your own nodes.
 
 mod nodes;
 
@@ -13,7 +13,7 @@ use nodes::Nodes;
 use redlock::{LossReason, RunError};
 use tokio::time::{Instant, sleep};
 
-/// After a process has died, its lock remains for this time.
+/// If a process dies, its lock remains for this long.
 const TTL: Duration = Duration::from_secs(2);
 const STEP_DURATION: Duration = Duration::from_millis(100);
 
@@ -54,8 +54,8 @@ pub(crate) async fn lesson() -> anyhow::Result<LessonResult> {
         .await?;
     let took = started.elapsed();
 
-    // The second job never ends by itself. If the nodes belong to this example, they are stopped
-    // during the job. Otherwise the lock is lost by `max_hold`.
+    // The second job never ends on its own. If this example started the nodes, the job pauses them,
+    // and so loses the lock. Otherwise `max_hold` ends the lock.
     let request = redlock.lock("report:endless");
     let request = if nodes.own.is_empty() {
         request.max_hold(2 * TTL)

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use redlock::{Builder, Redlock, RestartGuard};
 use testkit::RedisServer;
 
-/// Lock nodes, for as long as this value is kept.
+/// The lock nodes. Any servers that were started for them run until this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Nodes {
     urls: Vec<String>,
@@ -40,14 +40,15 @@ impl Nodes {
 
     /// A builder with these nodes.
     pub(crate) fn builder(&self) -> Builder {
-        // A fresh server does not vote until every lease that it may have forgotten is over. Our
-        // own servers have forgotten nothing.
+        // With the restart guard, a newly started server does not vote until every lease that it
+        // may have forgotten has expired. Our own servers have forgotten nothing, so they do not
+        // need it.
         let guard = if self.own.is_empty() {
             RestartGuard::MaxTtl
         } else {
             RestartGuard::Off
         };
-        // A busy machine can delay an answer for longer than the default of 50 ms.
+        // A busy machine can delay a reply for longer than the default of 50 ms.
         Redlock::builder()
             .nodes(&self.urls)
             .restart_guard(guard)

@@ -1,8 +1,8 @@
 //! Several resources under one lock, all or nothing.
 //!
-//! If an order of two articles held one while it waits for the other, two orders could wait for
-//! each other for ever. With one lock on both, the order of the names makes no difference. Run it
-//! with `cargo run -p examples --example several`. Set `REDLOCK_NODES` to use your own nodes.
+//! If an order for two items held one while waiting for the other, two orders could deadlock. With
+//! one lock on both, the order of the names makes no difference. Run it with `cargo run -p examples
+//! --example several`. Set `REDLOCK_NODES` to use your own nodes.
 
 mod nodes;
 
@@ -19,7 +19,7 @@ const ORDERS_PER_CUSTOMER: u32 = 10;
 pub(crate) struct LessonResult {
     /// How many orders of both customers succeeded.
     pub(crate) orders: u32,
-    /// Whether an article was free while the other one of the pair was locked.
+    /// Whether one item of the pair stayed free while the other was locked.
     pub(crate) other_is_free: bool,
 }
 

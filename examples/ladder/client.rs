@@ -1,7 +1,8 @@
 //! A client that can die or pause between any two of its commands.
 //!
-//! Locks fail in the gaps between commands, but in practice a gap is hit once in a million times.
-//! Here a schedule chooses the gap. The lock itself is written in the usual way.
+//! Locks fail in the gaps between commands, but in practice a fault hits such a gap only once in a
+//! million times. Here a schedule chooses the gap, while the lock itself is written in the usual
+//! way.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use redis::{Cmd, FromRedisValue, Script};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-/// The present activity of a client.
+/// What a client is currently doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
     Acquire,
@@ -21,11 +22,11 @@ pub(crate) enum Phase {
     Release,
 }
 
-/// Before this command of a phase. The first command is 1.
+/// The point just before the nth command of a phase, counting from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Before(pub(crate) Phase, pub(crate) u32);
 
-/// What happens to a client at a point.
+/// The fault that a client suffers, and at which point.
 #[derive(Debug)]
 enum Fault {
     None,
@@ -40,7 +41,7 @@ struct PauseGate {
     open: Notify,
 }
 
-/// The process is dead, so the rest of its code does not run.
+/// The error that simulates a client's death, by keeping the rest of its code from running.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Died;
 
@@ -77,7 +78,7 @@ impl Client {
         })
     }
 
-    /// Lets the client die at this point.
+    /// Makes the client die at the given point.
     pub(crate) fn dying(mut self, at: Before) -> Self {
         self.fault = Fault::Die(at);
         self
@@ -89,7 +90,7 @@ impl Client {
         self
     }
 
-    /// Begins a phase. The commands of the phase are counted from here.
+    /// Starts a phase, and resets the count of commands.
     pub(crate) fn enter(&mut self, phase: Phase) {
         self.phase = phase;
         self.commands = 0;
@@ -150,7 +151,7 @@ enum TaskState<T> {
 }
 
 impl<T: Send + 'static> Paused<T> {
-    /// Lets `client` do `work` until it reaches the point, or until the end of the work.
+    /// Runs `work` with `client` until it reaches the point `at`, or until the work is done.
     pub(crate) async fn before<F, W>(
         at: Before,
         mut client: Client,

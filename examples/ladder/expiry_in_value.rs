@@ -113,7 +113,8 @@ pub(crate) async fn lua_form_row(world: &World) -> anyhow::Result<Row> {
     })
 }
 
-/// One client holds the lock for long. The clock of the other one is a minute ahead.
+/// One client holds a long lease, and the other client's clock is a minute ahead. Does the other
+/// client get the lock?
 async fn is_taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
     acquire(lock, &mut holder, &key, LONG_TTL)
@@ -135,11 +136,11 @@ async fn stays_locked_after_release(
         .await?
         .context("the lock is not free")?;
     drop(gone);
-    // Expired by the clock of every client, even if the key itself remains.
+    // Wait until the lock has expired by every client's clock, even if the key itself remains.
     tokio::time::sleep(SHORT_TTL + Duration::from_millis(5)).await;
 
     let taking = Before(Phase::Acquire, 3);
-    // With a pause between them, the two clients write different values.
+    // Offset one client's clock, so that the two clients write different values.
     let apart = Duration::from_millis(50);
     let mut contenders = Vec::new();
     for client in [

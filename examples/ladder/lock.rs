@@ -23,7 +23,7 @@ pub(crate) trait Lock: Copy + Send + Sync + 'static {
     ) -> impl Future<Output = anyhow::Result<()>> + Send;
 }
 
-/// Tries once. Commands are counted from here.
+/// Tries once to take the lock, starting the client's `Acquire` phase.
 pub(crate) async fn acquire(
     lock: impl Lock,
     client: &mut Client,
@@ -34,7 +34,7 @@ pub(crate) async fn acquire(
     lock.try_acquire(client, key, ttl).await
 }
 
-/// Releases the lock. Commands are counted from here.
+/// Releases the lock, starting the client's `Release` phase.
 pub(crate) async fn release(
     lock: impl Lock,
     client: &mut Client,
@@ -45,7 +45,7 @@ pub(crate) async fn release(
     lock.unlock(client, key, value).await
 }
 
-/// A unique value.
+/// Returns a unique value that identifies the lock's owner.
 pub(crate) fn random_owner() -> String {
     format!("{:032x}", rand::random::<u128>())
 }

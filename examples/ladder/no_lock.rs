@@ -10,7 +10,7 @@ use super::set_nx::SetNx;
 use super::table::Row;
 use super::world::{LONG_TTL, World};
 
-/// Every client may continue.
+/// A lock that excludes nobody: every attempt succeeds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NoLock;
 

@@ -48,7 +48,7 @@ async fn trials_on_three_nodes(world: &World) -> anyhow::Result<FlawCount> {
         let key = world.key();
         let holder = manager_for(world.nodes())?;
         let guard = holder.lock(key.as_str()).await?;
-        // `lock` returns after two nodes have answered.
+        // `lock` returns as soon as two nodes have replied, so wait until all three have the key.
         for node in world.nodes() {
             eventually_within(LONG_TTL, async || !node.keys(&key).await.is_empty()).await;
         }
@@ -66,11 +66,11 @@ async fn trials_on_three_nodes(world: &World) -> anyhow::Result<FlawCount> {
     Ok(seen)
 }
 
-/// A lock manager of one process, on these nodes.
+/// Builds a lock manager for these nodes, as one process would.
 pub(crate) fn manager_for(nodes: &[RedisServer]) -> anyhow::Result<Redlock> {
     let builder = Redlock::builder().nodes(nodes.iter().map(RedisServer::url));
-    // With the guard, the restarted node could not vote at all. This test shows that the two other
-    // nodes are enough. The second setting is for busy machines.
+    // Turn off the restart guard, which would keep the restarted node from voting at all, to show
+    // that the two other nodes are enough. The longer node timeout allows for busy machines.
     let builder = builder.restart_guard(RestartGuard::Off);
     Ok(builder.node_timeout(NODE_TIMEOUT).build()?)
 }

@@ -1,4 +1,4 @@
-//! Rungs 12 and 13: a holder that is paused for longer than its lease, and a store that refuses
+//! Rungs 12 and 13: a holder that is paused for longer than its lease, and a store that rejects
 //! late writes.
 
 use std::sync::mpsc;
@@ -16,8 +16,8 @@ use super::world::World;
 
 const FENCED_WRITE: &str = include_str!("fenced_write.lua");
 
-/// The first holder is paused for this time. It is long enough to renew the second lease on a busy
-/// machine.
+/// The ttl of both leases, and so the length of the first holder's pause. It is long enough to
+/// renew the second lease on a busy machine.
 const TTL: Duration = Duration::from_secs(2);
 
 /// Whether the store checks tokens.
@@ -28,7 +28,7 @@ enum Store {
 }
 
 pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
-    // In parallel, because the tests mostly wait.
+    // Run both sets of trials concurrently, because they mostly wait.
     let (seen, seen_after_fix) = tokio::try_join!(
         world.few_trials(|key| is_overwritten(world, Store::AcceptsAnyWrite, key)),
         world.few_trials(|key| is_overwritten(world, Store::ChecksTokens, key)),

@@ -19,7 +19,7 @@ const TTL: Duration = Duration::from_secs(2);
 const WORK_DURATION_IN_LEASES: u32 = 2;
 
 pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
-    // In parallel, because the tests mostly wait.
+    // Run both sets of trials concurrently, because they mostly wait.
     let (seen, seen_after_fix) = tokio::try_join!(
         world.trials(|key| has_two_holders(world, false, key)),
         world.trials(|key| has_two_holders(world, true, key)),
@@ -44,7 +44,7 @@ async fn has_two_holders(world: &World, renewed: bool, key: String) -> anyhow::R
     } else {
         None
     };
-    // The work.
+    // Simulate the work.
     tokio::time::sleep(WORK_DURATION_IN_LEASES * TTL).await;
     let mut other = world.client().await?;
     let got = acquire(CompareAndDelete, &mut other, &key, LONG_TTL)

@@ -13,7 +13,7 @@ use super::world::{LONG_TTL, World};
 
 const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
 
-/// Every holder uses the same value, and deletes any key.
+/// Every holder uses the same value, and deletes the key without checking who owns it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SetNxPx;
 

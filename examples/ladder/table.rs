@@ -18,7 +18,7 @@ impl FlawCount {
         Self { times: 0, of }
     }
 
-    /// Adds a trial.
+    /// Records whether a trial showed the flaw.
     pub(crate) fn count(&mut self, showed: bool) {
         self.times += usize::from(showed);
     }
@@ -48,7 +48,7 @@ pub(crate) struct Row {
 /// The results of all rungs.
 #[derive(Clone, Debug)]
 pub(crate) struct Ladder {
-    /// From the bottom up.
+    /// The rows, starting with the lowest rung.
     pub(crate) rows: Vec<Row>,
     /// How long it took.
     pub(crate) took: Duration,

@@ -1,4 +1,4 @@
-//! The servers, and the trials.
+//! Starts the Redis servers, and runs trials on them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,12 +15,13 @@ use super::table::FlawCount;
 pub(crate) const SHORT_TTL: Duration = Duration::from_millis(100);
 /// A ttl that does not expire during a trial.
 pub(crate) const LONG_TTL: Duration = Duration::from_secs(30);
-/// How long a lock node may take to answer.
+/// How long a lock node may take to respond.
 pub(crate) const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The number of trials of each schedule. Schedules are deterministic, and these trials show it.
+/// The number of trials of each schedule. Repeating a schedule demonstrates that it is
+/// deterministic.
 const TRIALS: usize = 20;
-/// The number of trials that need threads and seconds.
+/// The number of trials of a schedule that needs its own threads and takes seconds.
 const FEW_TRIALS: usize = 5;
 
 /// One server for the simple locks, and three for Redlock.
@@ -100,7 +101,7 @@ impl World {
         Ok(seen)
     }
 
-    /// Lets the key expire now. A short ttl could end too early on a busy machine.
+    /// Expires the key now. Using a short ttl instead could expire it too early on a busy machine.
     pub(crate) async fn expire(&self, key: &str) -> anyhow::Result<()> {
         self.client()
             .await?

@@ -1,4 +1,5 @@
-//! A program without async locks, tries, shares and releases. It depends on nothing but `redlock`.
+//! A program that uses no async code. It takes a lock, tries one without waiting, shares one, and
+//! releases them. It depends on nothing but `redlock`.
 //!
 //! Set `REDLOCK_NODES` to your Redis servers, and start `cargo run -p blocking-locks`.
 
@@ -11,11 +12,11 @@ fn main() -> anyhow::Result<()> {
     let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
     let redlock = Redlock::builder()
         .nodes([nodes])
-        // A single attempt fails if the nodes take longer, so allow for a busy machine.
+        // `try_lock` fails if the nodes take longer than this, so allow for a busy machine.
         .node_timeout(Duration::from_secs(2))
         .build()?;
 
-    // Every request has its usual options, and ends with `blocking` in place of `.await`.
+    // A request takes the usual options, but ends with `.blocking()` instead of `.await`.
     let writer = redlock
         .lock("catalog")
         .wait(Duration::from_secs(60))

@@ -1,12 +1,12 @@
-//! The calls of a shop, as `stock/docs/orders.md` describes them: set the cart, pay, cancel, and
-//! the events in between.
+//! The requests that a shop sends, as `stock/docs/orders.md` describes them: setting the cart,
+//! paying, cancelling, and the events in between.
 
 use std::thread::sleep;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-/// How often a request is sent before the caller gets the error.
+/// How many times a request is sent before the caller gets the error.
 const MAX_ATTEMPTS: u32 = 20;
 
 /// How long a cart is held, in seconds.
@@ -26,11 +26,11 @@ pub(crate) struct Checkout {
     pub(crate) url: String,
 }
 
-/// What has become of a cart.
+/// Whether a cart's units could be held.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Held {
     Yes,
-    /// The order keeps its previous cart.
+    /// Too few units of `sku` are available, so the order keeps its previous cart.
     OnlyLeft {
         sku: String,
         available: u64,
@@ -45,7 +45,7 @@ pub(crate) enum Payment {
     Refund,
 }
 
-/// The amounts in the notice of a refund, in cents.
+/// The amounts in a refund notice, in cents.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Refund {
     pub(crate) paid: u64,
@@ -85,9 +85,9 @@ impl Checkout {
         }
     }
 
-    /// Handles a notice that `cart` was paid. It may be late, or the second one. `payment` is the
-    /// provider's id. An order on invoice is paid when it is accepted, with the invoice's number.
-    /// Its money then needs no call.
+    /// Handles a notice that `cart` was paid. The notice may be late, or a duplicate. `payment` is
+    /// the payment provider's id. An order on invoice counts as paid when it is accepted, so call
+    /// this then with the invoice number, and not again when the money arrives.
     ///
     /// `cart` must be stored with the payment, and stay as it was even if the order is changed
     /// later.
@@ -101,7 +101,7 @@ impl Checkout {
         let (status, response) = self.post(&format!("orders/{order}/reserve"), &body)?;
         match status {
             200 => Ok(Payment::Keep),
-            // Another payment has paid the order.
+            // A different payment has already paid for the order.
             409 if response["code"] == "request_conflict" => Ok(Payment::Refund),
             409 if was_paid(&response) => Ok(Payment::Keep),
             409 => self.cancel(order).map(|()| Payment::Refund),
@@ -109,8 +109,8 @@ impl Checkout {
         }
     }
 
-    /// Handles a notice that a payment was refunded. The order goes on after a partial refund, or
-    /// if another payment has paid it.
+    /// Handles a notice that a payment was refunded. The order stays open if the refund is partial,
+    /// or if a different payment paid for the order.
     pub(crate) fn refunded(
         &self,
         order: &str,
@@ -127,11 +127,11 @@ impl Checkout {
         }
     }
 
-    /// Takes articles out of a paid order, and puts others in. `number` must be new for each change
-    /// of the order.
+    /// Removes items from a paid order, and adds others. `number` must be new for each change to
+    /// the order.
     ///
-    /// Refund the difference only after this call. Articles that need another payment get an order
-    /// of their own.
+    /// Refund the difference only after this call. Put items that need an additional payment in a
+    /// separate order.
     pub(crate) fn change(
         &self,
         order: &str,
@@ -183,7 +183,7 @@ impl Checkout {
         parse_lock_response(status, &response)
     }
 
-    /// Sends a request until it has a definite response. Its id makes that safe.
+    /// Retries a request until it gets a definite response. The request id makes retrying safe.
     fn post(&self, path: &str, body: &Value) -> Result<(u16, Value)> {
         let url = format!("{}/v1/{path}", self.url);
         let send = || -> Result<(u16, Value)> {
@@ -203,14 +203,14 @@ impl Checkout {
     }
 }
 
-/// Whether the service counts an article. Ask your catalog here: gift cards and downloads have no
-/// stock.
+/// Whether the service tracks stock for an item. Look this up in your own catalog: gift cards and
+/// downloads, for example, have no stock.
 fn has_stock(sku: &str) -> bool {
     !sku.starts_with("GIFT-")
 }
 
-/// Returns the lines that have stock. They are sorted, so that each notice of a payment gives the
-/// same request.
+/// Returns the lines for items whose stock is tracked. They are sorted, so that every notice of the
+/// same payment produces the same request.
 fn stocked_lines(cart: &Cart) -> Vec<Value> {
     let mut cart = cart.to_vec();
     cart.retain(|(sku, _)| has_stock(sku));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use redlock::{LockState, Redlock, RunError};
 
-/// After a leader has died, there is no leader for this time.
+/// When a leader dies, it takes this long until another process can take over.
 const LEADER_TTL: Duration = Duration::from_secs(2);
 
 #[tokio::main]
@@ -18,8 +18,8 @@ async fn main() -> anyhow::Result<()> {
         .nth(1)
         .context("expected the candidate's name, as in `cargo run -p election -- ada`")?;
     let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
-    // Other processes see the owner. A service uses its address, so that they can send requests to
-    // it.
+    // Other processes can see the owner. A real service would use its address here, so that they
+    // can send it requests.
     let redlock = Redlock::builder()
         .nodes([nodes])
         .owner(&name)
@@ -49,7 +49,8 @@ async fn lead(name: &str, token: u64) {
     std::future::pending().await
 }
 
-/// Prints the leader each time that it changes. This is a hint: only the lock proves who leads.
+/// Prints the leader whenever it changes. This is only a hint: holding the lock is the only proof
+/// of leadership.
 async fn print_leader_changes(redlock: Redlock) {
     let mut leader = redlock.watch("leader");
     loop {

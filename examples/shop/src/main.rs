@@ -9,7 +9,7 @@ use stock::code::Code;
 use stock::{Error, Inventory};
 use tokio::task::JoinSet;
 
-/// The units of an order that is not paid within this time are available again.
+/// If an order is not paid within this time, its units become available again.
 const TIME_TO_PAY: Duration = Duration::from_secs(15 * 60);
 
 #[tokio::main]
@@ -49,7 +49,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Places an order. Returns its id, or `None` if an article is sold out.
+/// Places an order. Returns its id, or `None` if an item is sold out.
 async fn place_order(inventory: Inventory, id: String) -> Result<Option<String>, Error> {
     let lock = inventory.order(&id).lock([("MUG", 1), ("TEE-M", 1)]);
     let lock = lock

@@ -130,9 +130,9 @@ async fn restarted_nodes(scene: &Scene) -> Result {
 /// Act 5. A's lease expires during a pause, such as a frozen virtual machine. A wakes up, and
 /// writes an old balance.
 ///
-/// No lock can prevent that, and a look at `is_valid` cannot either, because the pause may begin
-/// right after the look. Only the account can: B has shown it a larger fencing token, so it rejects
-/// A's smaller one.
+/// No lock can prevent that, and neither can checking `is_valid`, because the pause may start right
+/// after the check. Only the account can: B has shown it a larger fencing token, so it rejects A's
+/// smaller one.
 async fn paused_holder(scene: &Scene) -> Result {
     let [a, b] = [scene.worker(1)?, scene.worker(2)?];
     let guard_of_a = a.redlock.lock("account").await?;

@@ -15,7 +15,7 @@ pub struct Scene {
     pub account: Account,
     restart_guard: RestartGuard,
     had_two_holders: Cell<bool>,
-    /// Printed before the first event only.
+    /// The scene's label, which is printed only next to its first event.
     label: Cell<&'static str>,
     start: Instant,
 }
@@ -59,7 +59,8 @@ impl Scene {
         self
     }
 
-    /// Starts a worker. Workers need different seeds, from which their random choices follow.
+    /// Starts a worker. Each worker needs a different seed, because the seed determines its random
+    /// choices.
     pub fn worker(&self, seed: u64) -> Result<Worker> {
         let mut builder = Redlock::builder()
             .restart_guard(self.restart_guard)

@@ -38,7 +38,8 @@ async fn main() -> anyhow::Result<()> {
     axum::serve(listener, app)
         .with_graceful_shutdown(async move { terminate.recv().await.unwrap_or_default() })
         .await?;
-    // `close` releases no guard. The handlers have returned, so only the task still has one.
+    // `close` does not release guards. The handlers have returned, so only the leader task can
+    // still hold one.
     leader.abort();
     let _ = leader.await;
     redlock.close(2 * SECOND).await;
@@ -67,7 +68,7 @@ async fn ready(State(redlock): State<Redlock>) -> StatusCode {
     }
 }
 
-/// Stands for background work that only one instance does.
+/// Stands in for background work that only one instance may do at a time.
 async fn lead(redlock: Redlock) {
     loop {
         if let Ok(guard) = redlock.lock("leader").await {
@@ -91,7 +92,7 @@ impl IntoResponse for ApiError {
         if self.0.is_contended() {
             return StatusCode::CONFLICT.into_response();
         }
-        eprintln!("{}", self.0); // it names your servers, so the client does not get it
+        eprintln!("{}", self.0); // the error names your servers, so keep it from the client
         StatusCode::SERVICE_UNAVAILABLE.into_response()
     }
 }

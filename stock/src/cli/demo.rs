@@ -50,8 +50,8 @@ impl Demo {
     ///
     /// # Errors
     ///
-    /// If the protected sale cannot begin: an invalid setting, an unreachable database, too few
-    /// lock nodes that vote, or an earlier Ctrl-C.
+    /// If the protected sale cannot start, because a setting is invalid, the database is
+    /// unreachable, too few lock nodes vote, or the user pressed Ctrl-C first.
     pub(crate) async fn run(&self, settings: Settings) -> anyhow::Result<ExitCode> {
         let stop = stop_on_signal()?;
         // Without a configured database, `folder` is the temporary folder of a new SQLite file.
@@ -110,7 +110,7 @@ impl Demo {
         })
     }
 
-    /// Starts the service of the control room, and the instances that sell.
+    /// Starts the service that hosts the control room, and the instances that take orders.
     async fn open(&self, settings: Settings) -> anyhow::Result<(Service, Arc<Instances>)> {
         metrics::install();
         let listener = listen(settings.clone(), self.bind).await?;
@@ -121,7 +121,7 @@ impl Demo {
     }
 }
 
-/// Cancelled by Ctrl-C or SIGTERM. The second one ends the program at once.
+/// Returns a token that Ctrl-C or SIGTERM cancels. A second signal exits the program immediately.
 fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     let mut signals = Signals::listen()?;
     let stop = CancellationToken::new();
@@ -135,7 +135,8 @@ fn stop_on_signal() -> anyhow::Result<CancellationToken> {
     Ok(stop)
 }
 
-/// Listens on the given address, or else on this machine only, where the page needs no token.
+/// Listens on `bind` if it is set. Otherwise listens on the loopback address only, where the page
+/// needs no token.
 async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Result<BoundListener> {
     if let Some(bind) = bind {
         let settings = Settings { bind, ..settings };

@@ -1,7 +1,8 @@
-//! The command `redlock`: locks for shells and cron, and the state of the nodes.
+//! The `redlock` command, which provides locks for shells and cron, and shows the state of the
+//! nodes.
 //!
-//! It uses the public API of the library, and adds options, exit statuses, a child process and its
-//! signals.
+//! It is built on the library's public API, and adds options, exit statuses, and the handling of a
+//! child process and its signals.
 
 #[cfg(not(unix))]
 compile_error!(
@@ -95,8 +96,9 @@ fn print_completions(shell: Shell) -> Result<u8, FatalError> {
     output::print(&script).map(|()| OK)
 }
 
-/// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not
-/// with clap's 2, because a command under the lock may return 2 itself.
+/// Prints an error from clap, and returns the exit status. A request for the help or the version
+/// counts as success. Real errors exit with `EX_USAGE` instead of clap's 2, because a command under
+/// the lock may return 2 itself.
 fn report_parse_error(error: &clap::Error) -> ExitCode {
     if matches!(
         error.kind(),
@@ -122,8 +124,8 @@ fn report_parse_error(error: &clap::Error) -> ExitCode {
     ExitCode::from(USAGE_ERROR)
 }
 
-/// Hides our arguments in `message` that may be URLs with a password. Replaces a message with PEM
-/// text, because clap may echo any part of a private key.
+/// Masks any argument in `message` that may be a URL with a password. If the message contains PEM
+/// text, it is replaced entirely, because clap may echo any part of a private key.
 fn redact_secrets(message: &str) -> String {
     if settings::is_pem(message) {
         return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"

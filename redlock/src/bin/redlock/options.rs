@@ -1,4 +1,4 @@
-//! The options of the command line.
+//! The command-line options.
 
 mod values;
 
@@ -42,7 +42,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Returns the options that all subcommands with nodes have.
+    /// Returns the node options, if the subcommand connects to nodes.
     pub(crate) fn node_options_mut(&mut self) -> Option<&mut NodeOptions> {
         match self {
             Self::Run(run) => Some(&mut run.nodes),
@@ -140,7 +140,7 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    /// Returns the names to lock, wherever they stand.
+    /// Returns the names to lock, both the positional ones and those from `--resource`.
     pub(crate) fn resources(&self) -> Vec<&str> {
         self.names
             .iter()
@@ -149,7 +149,8 @@ impl Run {
             .collect()
     }
 
-    /// Returns the ttl of the lease. As in the library, it covers `--at-least` up to `--max-ttl`.
+    /// Returns the lease's ttl. As in the library, `--ttl` is raised to cover `--at-least`, but not
+    /// beyond `--max-ttl`.
     pub(crate) fn effective_ttl(&self) -> Duration {
         self.ttl
             .max(self.at_least.min(self.nodes.max_ttl_or_default()))
@@ -306,7 +307,8 @@ impl NodeOptions {
     }
 }
 
-/// Returns advice on the flags that allow a lease of `ttl`, if the longest one is `max_ttl`.
+/// Returns the flags to suggest for a lease of `ttl`, including `--max-ttl` if `ttl` exceeds the
+/// current `max_ttl`.
 pub(crate) fn suggest_ttl_flags(ttl: Duration, max_ttl: Duration) -> String {
     let time = format_flag_time(ttl);
     if ttl <= max_ttl {

@@ -1,5 +1,5 @@
-//! Output for people or for programs: results, events, and failures with their exit status.
-//! Passwords are never printed, because nodes are shown by names without them.
+//! Prints results, events and fatal errors, either as text or as JSON. Passwords are never printed,
+//! because nodes appear under names that omit them.
 
 pub(crate) mod stderr;
 
@@ -16,7 +16,7 @@ use crate::status::{
     USAGE_ERROR,
 };
 
-/// The advice for a command that was written for a shell, or for the `-c` of `flock`.
+/// The hint to show when the command looks like shell code, or like `flock`'s `-c` option.
 pub(crate) const NO_SHELL_HINT: &str = "`redlock run` does not use a shell. To run a line of shell code, \
     write `redlock run NAME -- sh -c 'first && second'`";
 
@@ -30,7 +30,7 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Prints JSON, one object per line, or text.
+    /// Creates an output that prints one JSON object per line if `json` is set, and text otherwise.
     pub(crate) fn new(json: bool) -> Self {
         Self { json }
     }
@@ -49,8 +49,8 @@ impl Output {
         print(format!("{line}\n").as_bytes())
     }
 
-    /// Prints an event for programs on standard error, because standard output belongs to the
-    /// command under the lock.
+    /// Prints an event, in JSON mode only. Events go to standard error, because standard output
+    /// belongs to the command under the lock.
     pub(crate) fn print_event(self, event: &str, mut value: Value) {
         if self.json {
             value["event"] = json!(event);
@@ -67,7 +67,7 @@ impl Output {
         }
     }
 
-    /// Prints the failure that ends the process, and returns its exit status.
+    /// Prints a fatal error, and returns its exit status.
     pub(crate) fn print_error(self, error: &FatalError) -> u8 {
         if self.json {
             let mut value = Value::Object(error.details.clone());
@@ -87,8 +87,9 @@ pub(crate) fn print(bytes: &[u8]) -> Result<(), FatalError> {
     flush_stdout(io::stdout().write_all(bytes))
 }
 
-/// Flushes standard output after a write. Fails if something is missing, because a script would
-/// take the rest for the whole. A closed pipe is no error: its reader has seen enough.
+/// Flushes standard output after a write. Fails if the write or the flush failed, because a script
+/// would mistake partial output for the complete result. A closed pipe is not an error: it means
+/// that the reader has seen enough.
 pub(crate) fn flush_stdout(written: io::Result<()>) -> Result<(), FatalError> {
     match written.and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
@@ -106,7 +107,7 @@ pub(crate) fn node_failure_json(failure: &NodeFailure) -> Value {
     value
 }
 
-/// Returns a cause as JSON: a stable word, and its details.
+/// Returns a cause as JSON: a stable identifier, plus any details.
 pub(crate) fn cause_json(cause: &Cause) -> Value {
     let word = match cause {
         Cause::Timeout => "timeout",
@@ -126,17 +127,17 @@ pub(crate) fn cause_json(cause: &Cause) -> Value {
     json!({ "cause": word })
 }
 
-/// Whole milliseconds.
+/// Converts a duration to whole milliseconds.
 pub(crate) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Returns a lock's value as text. Other clients may write any bytes.
+/// Returns a lock's value as escaped text, because other clients may write arbitrary bytes.
 pub(crate) fn escape_value(bytes: &[u8]) -> String {
     bytes.escape_ascii().to_string()
 }
 
-/// Returns a name for one line of a terminal: its control characters are escaped.
+/// Escapes the control characters in a name, so that it prints on one line of a terminal.
 pub(crate) fn escape_name(name: &str) -> String {
     let mut escaped = String::new();
     for character in name.chars() {
@@ -149,7 +150,7 @@ pub(crate) fn escape_name(name: &str) -> String {
     escaped
 }
 
-/// Returns a time for people, with one decimal.
+/// Formats a duration as seconds with one decimal place.
 pub(crate) fn format_seconds(time: Duration) -> String {
     format!("{:.1} s", time.as_secs_f64())
 }
@@ -159,11 +160,11 @@ pub(crate) fn format_seconds(time: Duration) -> String {
 pub(crate) struct FatalError {
     /// The exit status.
     pub(crate) status: u8,
-    /// A stable word for programs.
+    /// A stable error code for scripts to match on.
     pub(crate) code: &'static str,
-    /// A sentence for people.
+    /// The human-readable message.
     pub(crate) message: String,
-    /// More details for programs.
+    /// Extra fields for the JSON output.
     pub(crate) details: Map<String, Value>,
 }
 
@@ -182,7 +183,7 @@ impl FatalError {
         Self::new(USAGE_ERROR, "usage", message)
     }
 
-    /// No quorum of nodes did what was asked.
+    /// The operation did not succeed on a quorum of nodes.
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
         Self::new(UNAVAILABLE, "unavailable", message)
     }
@@ -240,17 +241,17 @@ impl FatalError {
         )
     }
 
-    /// The system has rejected a call.
+    /// A system call failed.
     pub(crate) fn system(what: &str, error: &dyn Display) -> Self {
         Self::new(SYSTEM_ERROR, "system", format!("{what}: {error}"))
     }
 
-    /// Whether the lock was lost for another reason than `--max-hold`.
+    /// Whether the lock was lost for a reason other than `--max-hold`.
     pub(crate) fn is_unplanned_loss(&self) -> bool {
         self.status == LOCK_LOST && self.details.get("reason") != Some(&json!("max-hold"))
     }
 
-    /// Adds a detail for programs.
+    /// Adds a field to the JSON output.
     pub(crate) fn with_detail(mut self, name: &str, value: Value) -> Self {
         self.details.insert(name.to_owned(), value);
         self
@@ -262,7 +263,8 @@ impl FatalError {
     }
 }
 
-/// Whether `program` looks like shell code, or like the option that introduces it.
+/// Whether `program` looks like shell code, or like an option that introduces shell code, such as
+/// `-c`.
 fn looks_like_shell_code(program: &str) -> bool {
     let is_syntax = |letter: char| letter.is_whitespace() || ";&|<>$=*~".contains(letter);
     matches!(program, "-c" | "--command" | "cd") || program.contains(is_syntax)
@@ -324,7 +326,7 @@ impl From<LockError> for FatalError {
     }
 }
 
-/// Returns the error behind a timeout.
+/// Returns the last attempt's error if `error` is a timeout, and otherwise `error` itself.
 pub(crate) fn underlying_error(error: &mut LockError) -> &mut LockError {
     match error {
         LockError::TimedOut { last, .. } => underlying_error(last),

@@ -58,7 +58,8 @@ pub(crate) async fn preflight(
     }
 }
 
-/// Returns the status for nodes that have a quorum.
+/// Returns the exit status when a quorum votes: success, unless `--strict` is set and there are
+/// warnings.
 fn check_strict(options: &options::Preflight, preflight: &Preflight) -> Result<u8, FatalError> {
     if !options.strict || preflight.warnings.is_empty() {
         return Ok(OK);
@@ -69,7 +70,7 @@ fn check_strict(options: &options::Preflight, preflight: &Preflight) -> Result<u
     )))
 }
 
-/// What matters: how many nodes vote, and what to fix.
+/// Returns the output without `--verbose`: how many nodes vote, and what to fix.
 fn short_report(votes: &str, preflight: &Preflight) -> String {
     let warnings = preflight
         .warnings

@@ -1,7 +1,7 @@
 //! `redlock release --force`: releases the lock of another client.
 //!
-//! A holder restores its lease on a minority of nodes that has lost it. So the key is deleted on
-//! all nodes at once, and again until an inspection no longer finds it.
+//! If only a minority of nodes loses the key, the holder restores it there. So this command deletes
+//! the key on all nodes at once, and repeats that until an inspection no longer finds it.
 
 mod node;
 
@@ -17,7 +17,7 @@ use crate::settings::NodeUrls;
 use crate::status::OK;
 use crate::summary::{DataVisibility, LockSummary, require_quorum};
 
-/// How often the key is deleted before the command gives up.
+/// How many times to delete the key before giving up.
 const MAX_DELETE_PASSES: usize = 5;
 
 pub(crate) async fn release(options: &options::Release, output: Output) -> Result<u8, FatalError> {
@@ -96,8 +96,8 @@ impl ForcedRelease<'_> {
         }
     }
 
-    /// Returns for each node whether it has a lock that the first inspection saw, and can delete
-    /// it.
+    /// Returns, for each node, whether it still has a lock that the first inspection saw, and we
+    /// can delete the key there.
     fn still_locked(&self) -> Vec<bool> {
         let was_seen = |state: &NodeState| self.nodes.iter().any(|node| node.is_same_lock(state));
         let nodes = self.nodes.iter().zip(&self.last_inspection.nodes);

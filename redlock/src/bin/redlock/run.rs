@@ -30,16 +30,18 @@ use crate::status::{Exit, OK};
 
 /// The default of `--remember-tokens`.
 const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
-/// Longest wait for releases after the command has ended, so that a node that is down does not
-/// delay the exit. Its key expires with the ttl.
+/// How long to wait for releases after the command has exited. The limit keeps a node that is down
+/// from delaying our exit; its key expires after the ttl.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// Longest wait for the eviction policies of the nodes.
+/// How long to wait for the nodes to report their eviction policies.
 const EVICTION_POLICY_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often a run looks for new warnings of its nodes.
+/// How often to check for new warnings about the nodes.
 const WARNING_POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Longest wait for standard error before the command starts, so that our lines usually come first.
+/// How long to wait for standard error to be flushed before starting the command, so that our lines
+/// usually appear before its output.
 const STARTUP_FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
-/// Longest wait for standard error at the end, after a signal.
+/// How long to wait for standard error to be flushed on exit, once a signal has asked us to
+/// terminate.
 const EXIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, FatalError> {
@@ -48,8 +50,8 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, FatalError>
         .map_err(|error| FatalError::system("failed to start a thread", &error))?;
     let result = lock_and_run(options, &mut signals, output).await;
     let exit = result.unwrap_or_else(|error| Exit::Status(output.print_error(&error)));
-    // Wait until standard error is written, but only briefly after a signal to end. The lock is
-    // already released, so a slow reader of our output delays only the exit.
+    // Flush standard error, but wait only briefly if a signal has asked us to terminate. The lock
+    // is already released, so a slow reader of our output delays only the exit.
     tokio::select! {
         () = stderr::flush() => {}
         () = signals.wait_until_asked_to_end() => drop(timeout(EXIT_FLUSH_TIMEOUT, stderr::flush()).await),
@@ -66,7 +68,8 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, FatalError>
 fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
     let urls = NodeUrls::read(&options.nodes)?;
     let redlock = urls.build_manager(&options.nodes, |builder| {
-        // Keep long counters. A job has few names, and other hosts may run an earlier version.
+        // Keep token counters for a long time. A job uses few names, so that costs little, and
+        // other hosts may run an earlier version.
         let remember = options.nodes.remember_tokens.unwrap_or(REMEMBER_TOKENS);
         let builder = builder.ttl(options.ttl).remember_tokens(remember);
         match &options.owner {
@@ -172,7 +175,8 @@ async fn lock_and_run(
     result
 }
 
-/// Warns whenever a node's Sentinels or its cluster give a new reason to fear a second holder.
+/// Prints a warning whenever a node's Sentinels or cluster reveal a new risk that two clients hold
+/// the lock at once.
 async fn warn_of_other_holders(
     redlock: &Redlock,
     printed: &mut Vec<String>,
@@ -184,7 +188,8 @@ async fn warn_of_other_holders(
     }
 }
 
-/// Prints the current warnings that are not among the `printed` ones, which they then replace.
+/// Prints the current warnings that are not yet in `printed`, and then replaces `printed` with the
+/// current ones.
 fn print_new_warnings(redlock: &Redlock, printed: &mut Vec<String>, output: Output) {
     let warnings = redlock.exclusion_warnings();
     for warning in warnings
@@ -196,8 +201,8 @@ fn print_new_warnings(redlock: &Redlock, printed: &mut Vec<String>, output: Outp
     *printed = warnings;
 }
 
-/// Names the nodes that evict keys, if that can explain a lost lock, or can end `--at-least`
-/// unnoticed.
+/// Warns about nodes that evict keys, if eviction could explain a lost lock, or could silently cut
+/// `--at-least` short.
 async fn warn_of_eviction(
     redlock: &Redlock,
     options: &Run,
@@ -263,7 +268,8 @@ async fn run_job(
     Ok(exit)
 }
 
-/// Waits until every reachable node keeps the lock for `--at-least`. A signal ends the wait.
+/// Waits until every reachable node has stored the lock for the duration of `--at-least`. A signal
+/// ends the wait early.
 async fn wait_for_lease_on_all_nodes(guard: &Guard, signals: &mut Signals) {
     tokio::select! {
         biased;
@@ -272,7 +278,8 @@ async fn wait_for_lease_on_all_nodes(guard: &Guard, signals: &mut Signals) {
     }
 }
 
-/// Returns the variables of the command. `None` removes one that an outer run has set.
+/// Returns the command's environment variables. A value of `None` removes a variable that an outer
+/// run may have set.
 fn job_environment(target: &LockTarget<'_>, guard: &Guard) -> [(&'static str, Option<String>); 4] {
     [
         ("REDLOCK_FENCE", Some(guard.fence().to_string())),

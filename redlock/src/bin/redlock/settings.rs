@@ -18,7 +18,7 @@ const RESTART_GUARD_VAR: &str = "REDLOCK_RESTART_GUARD";
 const NODE_URLS_HINT: &str = "expected redis://, rediss://, redis+cluster://, redis+sentinel:// or \
     unix:// URLs, separated by commas";
 
-/// The nodes' URLs, with passwords, and where they were given.
+/// The node URLs, including their passwords, and the option or variable that they came from.
 #[derive(Debug)]
 pub(crate) struct NodeUrls {
     list: Vec<String>,
@@ -26,7 +26,7 @@ pub(crate) struct NodeUrls {
 }
 
 impl NodeUrls {
-    /// Reads the URLs from the option, else from the variable.
+    /// Reads the URLs from `--nodes`, or from `REDLOCK_NODES` if that option is absent.
     pub(crate) fn read(options: &NodeOptions) -> Result<Self, FatalError> {
         let (list, source) = if options.nodes.is_empty() {
             let text = read_variable(NODES_VAR)?.ok_or_else(|| {
@@ -52,7 +52,8 @@ impl NodeUrls {
         Ok(Self { list, source })
     }
 
-    /// Returns a warning if one node fewer would survive as many failures.
+    /// Returns a warning if the number of nodes is even, because one node fewer would tolerate just
+    /// as many failures.
     pub(crate) fn even_count_warning(&self) -> Option<String> {
         let nodes = self.list.len();
         let text = || {
@@ -88,13 +89,13 @@ impl NodeUrls {
         nodes.map_err(|error| self.usage_error(&error))
     }
 
-    /// Builds a manager that changes nothing for other clients.
+    /// Builds a lock manager that only observes, and so has no effect on other clients.
     pub(crate) fn build_observer(&self, options: &NodeOptions) -> Result<Redlock, FatalError> {
         self.build_manager(options, Builder::observer)
     }
 
-    /// Builds a manager for these nodes, and warns about unchecked certificates. `configure` adds
-    /// further settings.
+    /// Builds a lock manager for these nodes, and warns about unchecked certificates. `configure`
+    /// applies any further settings.
     pub(crate) fn build_manager(
         &self,
         options: &NodeOptions,
@@ -170,7 +171,8 @@ impl NodeUrls {
     }
 }
 
-/// Reads the files of `--cacert`, `--cert` and `--key`. `None` if there are none.
+/// Reads the files named by `--cacert`, `--cert` and `--key`. Returns `None` if none of these
+/// options is set.
 fn read_certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, FatalError> {
     let root_cert = options.cacert.as_deref();
     let root_cert = root_cert
@@ -215,7 +217,7 @@ fn read_pem_file(option: &str, path: &Path) -> Result<Vec<u8>, FatalError> {
     })
 }
 
-/// Takes `--max-ttl` from its variable, unless it is given.
+/// Fills in `--max-ttl` from `REDLOCK_MAX_TTL`, unless the option was passed.
 pub(crate) fn read_max_ttl(options: &mut NodeOptions) -> Result<(), FatalError> {
     if options.max_ttl.is_none()
         && let Some(text) = read_variable(MAX_TTL_VAR)?
@@ -242,7 +244,7 @@ fn invalid_variable(name: &str, text: &str, why: &str) -> FatalError {
     FatalError::usage(format!("{name}: `{text}` cannot be used: {why}"))
 }
 
-/// Reads a variable. `None` if it is unset or empty.
+/// Reads an environment variable. Returns `None` if it is unset or empty.
 fn read_variable(name: &str) -> Result<Option<String>, FatalError> {
     match env::var(name) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),

@@ -1,14 +1,15 @@
-//! Exit statuses: those of `sysexits.h`, and a shell's for a command that cannot be started.
+//! Exit statuses. They follow `sysexits.h`, or the shell's conventions if a command cannot be
+//! started.
 
 use serde::{Deserialize, Serialize};
 
 /// All went well.
 pub(crate) const OK: u8 = 0;
-/// `EX_USAGE`: an option or a variable that cannot be used.
+/// `EX_USAGE`: an option or variable is invalid.
 pub(crate) const USAGE_ERROR: u8 = 64;
 /// `EX_UNAVAILABLE`: no quorum of nodes.
 pub(crate) const UNAVAILABLE: u8 = 69;
-/// `EX_OSERR`: the system has rejected a call that has nothing to do with locks.
+/// `EX_OSERR`: a system call failed, for a reason unrelated to locks.
 pub(crate) const SYSTEM_ERROR: u8 = 71;
 /// `EX_TEMPFAIL`: another client holds the lock.
 pub(crate) const CONTENDED: u8 = 75;
@@ -18,7 +19,7 @@ pub(crate) const LOCK_LOST: u8 = 76;
 pub(crate) const COMMAND_NOT_STARTABLE: u8 = 126;
 /// There is no such command.
 pub(crate) const COMMAND_NOT_FOUND: u8 = 127;
-/// What a shell adds to the number of a signal.
+/// A shell reports a process that a signal killed as this number plus the signal number.
 const SIGNAL_STATUS_OFFSET: u8 = 128;
 
 /// How a process ends.

@@ -9,10 +9,10 @@ use redlock::{Cause, Inspection, LockState, MAX_ANY_NAMES, Redlock};
 
 use crate::output::{self, FatalError};
 
-/// What all nodes show together.
+/// The state of a lock, combined from the replies of all nodes.
 #[derive(Debug)]
 pub(crate) enum LockSummary {
-    /// One value is on a quorum of nodes.
+    /// A quorum of nodes has the same value.
     Held {
         value: Vec<u8>,
         /// The owners, if the lock is shared.
@@ -20,16 +20,16 @@ pub(crate) enum LockSummary {
         holding_nodes: usize,
         total_nodes: usize,
     },
-    /// Keys that never expire leave no quorum.
+    /// So many nodes have a key that never expires that no client can reach a quorum.
     NeverExpires,
     /// No value is on a quorum of nodes.
     Free {
         /// How many nodes have some value.
         values: usize,
-        /// The slots of `run --slots` that are held under this name.
+        /// The slots under this name that `run --slots` currently holds.
         slots: Vec<usize>,
     },
-    /// The state depends on nodes that failed.
+    /// The state cannot be determined without the nodes that failed.
     Unknown {
         responded: usize,
         total_nodes: usize,
@@ -101,7 +101,8 @@ impl LockSummary {
     }
 }
 
-/// Reads all possible slots, because a scan needs a permission and takes long on large servers.
+/// Returns the slots of `name` that are held. This checks every possible slot instead of using
+/// `SCAN`, which needs an extra permission and is slow on large servers.
 async fn held_slots(redlock: &Redlock, name: &str) -> Vec<usize> {
     let held = async |slot: usize| {
         let state = redlock.watch(format!("{name}:{slot}")).changed().await;
@@ -162,7 +163,7 @@ impl fmt::Display for LockSummary {
     }
 }
 
-/// Fails if too few nodes have responded, and names each with its cause.
+/// Fails if too few nodes responded. The error names each failed node and the cause.
 pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), FatalError> {
     if inspection.has_quorum() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Advice for the usual mistakes in the command line of `redlock run`.
+//! Adds hints for common mistakes in a `redlock run` command line.
 
 use std::ffi::OsString;
 
@@ -10,8 +10,9 @@ use crate::output::NO_SHELL_HINT;
 
 const SEPARATOR_HINT: &str = "put `--` before the program: `redlock run NAME -- PROGRAM ARGS`";
 
-/// Adds advice to clap's `error` about `args`, the arguments of this process. Without the `--`,
-/// clap takes the program for a lock name, and the program's options for ours.
+/// Adds a hint to the `error` that clap returned for `args`, the arguments of this process. If the
+/// user forgets the `--`, clap mistakes the program for a lock name, and the program's options for
+/// ours.
 pub(crate) fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
     if args.first().is_none_or(|arg| arg != "run") {
         return error;
@@ -47,7 +48,8 @@ pub(crate) fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Er
     error
 }
 
-/// Whether `args`, as far as they can be parsed, have a second lock name that may be a program.
+/// Whether the part of `args` that can be parsed contains a second lock name, which may really be
+/// the program.
 fn seems_to_name_program(args: &[OsString]) -> bool {
     let help = Arg::new("help")
         .short('h')

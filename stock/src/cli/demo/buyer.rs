@@ -1,5 +1,5 @@
-//! A buyer orders and pays, at any instance. After a failure it retries with the same request id,
-//! as a shop does.
+//! A simulated buyer, who orders and pays through any instance. After a failure it retries with the
+//! same request id, as a real shop does.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,27 +13,26 @@ use crate::domain::unit_of_work::Answer;
 use crate::inventory::{Error, ErrorKind, Inventory, Line};
 use crate::service::Requests;
 
-/// The most units of an article that one customer may have.
+/// The most units of an item that one customer may have.
 pub(super) const MAX_UNITS_PER_CUSTOMER: u64 = 2;
 
-/// The number of bots: customers that order again and again.
+/// The number of bots, which are customers that order repeatedly.
 const BOT_COUNT: u32 = 10;
 
 /// One order in this many is from a bot.
 const BOT_ORDER_ONE_IN: u32 = 20;
 
-/// The time in which an order must be paid.
+/// How long a customer has to pay for an order.
 const TIME_TO_PAY: Duration = Duration::from_secs(900);
 
-/// The pause before a retry.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The number of units that a buyer wants.
+/// Picks how many units a buyer orders.
 pub(super) fn random_quantity() -> u64 {
     rand::random_range(1..=MAX_UNITS_PER_CUSTOMER)
 }
 
-/// A buyer of one article.
+/// A buyer of one item.
 #[derive(Debug, Clone)]
 pub(super) struct Buyer {
     pub(super) instances: Arc<Instances>,
@@ -58,7 +57,7 @@ enum OrderStep {
 }
 
 impl Buyer {
-    /// Buys until the article is sold out, or the sale ends.
+    /// Buys until the item is sold out, or the sale ends.
     pub(super) async fn run(self) {
         while !self.end.is_cancelled() && !self.item.sold_out.is_cancelled() {
             self.buy().await;

@@ -1,4 +1,5 @@
-//! Kills instances and starts them again: from time to time, and when a visitor asks for it.
+//! Kills and restarts instances, both periodically and when a visitor of the control room asks for
+//! it.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +25,7 @@ const RESTART_DELAY: Duration = Duration::from_secs(3);
 /// How often the demo checks whether there is a writer to kill.
 const WRITER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The crashes of a sale.
+/// Crashes instances during a sale, and counts the crashes.
 pub(super) struct Crashes<'a> {
     instances: &'a Instances,
     sale: &'a Sale,
@@ -47,7 +48,7 @@ impl<'a> Crashes<'a> {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Kills the writer again and again. Pauses while a visitor keeps an instance down.
+    /// Repeatedly kills and restarts the writer. Pauses while a visitor keeps an instance down.
     pub(super) async fn kill_writers(&self) -> Infallible {
         sleep(FIRST_CRASH_DELAY).await;
         loop {
@@ -100,7 +101,7 @@ impl<'a> Crashes<'a> {
         }
     }
 
-    /// Returns whether the instance runs.
+    /// Restarts an instance if it is down. Returns whether it is running afterwards.
     async fn restart(&self, index: usize) -> bool {
         if self.instances.is_up(index) {
             return true;

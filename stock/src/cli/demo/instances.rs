@@ -1,4 +1,4 @@
-//! The instances that sell: which of them run, and which one is the writer.
+//! The instances that take orders: which of them are running, and which one is the writer.
 
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ use crate::settings::Settings;
 /// The number of instances that sell.
 pub(super) const INSTANCE_COUNT: usize = 3;
 
-/// What an instance does with orders of the article on sale.
+/// How an instance handles orders for the item on sale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum State {
-    /// It has the lease, and commits the orders of all instances.
+    /// The instance holds the lease, and commits the orders of all instances.
     Writer,
-    /// It sends its orders to the writer.
+    /// The instance forwards its orders to the writer.
     Forwarding,
-    /// It runs, and commits its own orders if it has any.
+    /// The instance is running, and commits its own orders if it has any.
     Up,
     Down,
 }
@@ -32,8 +32,8 @@ pub(super) enum State {
 #[derive(Debug)]
 pub(super) struct Instances {
     settings: Settings,
-    /// The instance of the control room, which never fails. The others use its database and its
-    /// lock nodes.
+    /// The instance that hosts the control room, and is never killed. The others use the same
+    /// database and lock nodes.
     control_room: Arc<Instance>,
     sellers: Mutex<[Option<Seller>; INSTANCE_COUNT]>,
 }
@@ -55,7 +55,7 @@ impl Instances {
         Ok(instances)
     }
 
-    /// Starts an instance, unless it runs.
+    /// Starts an instance, unless it is already running.
     pub(super) async fn start(&self, index: usize) -> anyhow::Result<()> {
         if !self.is_up(index) {
             let seller = Seller::start(&self.settings, self.control_room.clone()).await?;
@@ -74,8 +74,8 @@ impl Instances {
         self.sellers.lock()[index].is_some()
     }
 
-    /// Runs a request at any instance that is up, as a load balancer would. `None` if all are down,
-    /// or if the instance is killed first.
+    /// Runs a request on a random running instance, as a load balancer would. Returns `None` if all
+    /// instances are down, or if the chosen one is killed before it responds.
     pub(super) async fn run<F>(&self, request: impl FnOnce(Inventory) -> F) -> Option<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
@@ -88,7 +88,7 @@ impl Instances {
         task.await.ok()
     }
 
-    /// What each instance does with orders.
+    /// Returns the state of each instance.
     pub(super) fn states(&self) -> [State; INSTANCE_COUNT] {
         self.sellers.lock().each_ref().map(|seller| match seller {
             None => State::Down,

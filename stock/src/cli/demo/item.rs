@@ -1,4 +1,4 @@
-//! The articles of the demo.
+//! The items that the demo sells.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -18,15 +18,15 @@ const COLOURS: [&str; 10] = [
     "RED", "BLUE", "GREEN", "BLACK", "WHITE", "GOLD", "PINK", "GREY", "TEAL", "SAND",
 ];
 
-/// The SKUs that go on sale, one after another. The list ends, so that a forgotten demo cannot fill
-/// the disk.
+/// Returns the SKUs in the order in which they go on sale. The list is finite, so that a forgotten
+/// demo cannot fill the disk.
 pub(super) fn sku_sequence(prefix: &str) -> impl Iterator<Item = String> {
     PRODUCT_NAMES
         .into_iter()
         .flat_map(move |product| COLOURS.map(|colour| format!("{prefix}{product}-{colour}")))
 }
 
-/// An article on sale.
+/// An item on sale.
 #[derive(Debug)]
 pub(super) struct Item {
     pub(super) sku: String,
@@ -40,7 +40,7 @@ pub(super) struct Item {
 }
 
 impl Item {
-    /// Creates the record of an article. Safe to retry.
+    /// Creates the record of an item. Safe to retry.
     pub(super) async fn create(
         inventory: &Inventory,
         sku: &str,
@@ -58,18 +58,18 @@ impl Item {
         })
     }
 
-    /// The id of a new order.
+    /// Returns a new order id.
     pub(super) fn next_order_id(&self) -> String {
         let number = self.orders.fetch_add(1, Ordering::Relaxed) + 1;
         format!("{}-{number}", self.sku)
     }
 
-    /// What its buyers were told.
+    /// Returns the tally of the responses that this item's buyers received.
     pub(super) fn tally(&self) -> MutexGuard<'_, Tally> {
         self.tally.lock()
     }
 
-    /// How long it has been on sale.
+    /// Returns how long the item has been on sale.
     pub(super) fn age(&self) -> Duration {
         self.created_at.elapsed()
     }

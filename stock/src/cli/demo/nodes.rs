@@ -1,4 +1,4 @@
-//! The lock nodes of the protected sale: waits for them, makes them fail, and reports it.
+//! Waits for the lock nodes of the protected sale, makes them fail, and reports their failures.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +14,8 @@ use crate::service::Service;
 /// How often the state of the nodes is checked.
 const NODE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How many milliseconds pass before a node fails, and before it is started again.
+/// The range of the random delay before a node fails, and again before it restarts, in
+/// milliseconds.
 const FAULT_DELAY_MS: std::ops::Range<u64> = 2_000..4_000;
 
 /// One restarted node in this many has lost its data.
@@ -38,7 +39,8 @@ impl<'a> Nodes<'a> {
         }
     }
 
-    /// How often a node has failed, by itself or by a visitor of the control room.
+    /// Returns how many times a node has failed, whether on its own or because a visitor of the
+    /// control room made it fail.
     pub(super) fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }
@@ -47,7 +49,7 @@ impl<'a> Nodes<'a> {
     ///
     /// # Errors
     ///
-    /// If no quorum of nodes will vote. Names the problem of each node.
+    /// If no quorum of nodes will vote. The error names each node's problem.
     pub(super) async fn check_quorum(&self) -> anyhow::Result<()> {
         let preflight = self.locks.redlock.preflight().await;
         time_until_quorum(&preflight)?;

@@ -1,4 +1,4 @@
-//! The report at the end of the demo: all articles in a table, and whether the protected sale was
+//! The report at the end of the demo: all items in a table, and whether the protected sale was
 //! correct.
 
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::store;
 pub(super) const UNPROTECTED_TITLE: &str = "Unprotected";
 pub(super) const PROTECTED_TITLE: &str = "Protected";
 
-/// How long the database may take to catch up with resident records.
+/// How long to wait for the database to catch up with resident records.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The result of the sale of one article.
+/// The result of the sale of one item.
 #[derive(Debug, Clone)]
 pub(super) struct ItemResult {
     pub(super) figures: Figures,
@@ -60,7 +60,7 @@ impl ItemResult {
         }
     }
 
-    /// What has gone wrong in the unprotected sale.
+    /// Describes what went wrong in the unprotected sale.
     pub(super) fn unprotected_summary(&self) -> String {
         let Figures { units, sold, .. } = self.figures;
         let mut text = format!("Without protection, {sold} of {units} units were sold");
@@ -76,7 +76,7 @@ impl ItemResult {
         }
     }
 
-    /// What is wrong with a protected sale, if anything.
+    /// Describes the first rule that a protected sale broke, if any.
     fn violation(&self) -> Option<String> {
         let Figures { sku, sold, .. } = &self.figures;
         if self.figures.oversold > 0 {
@@ -114,7 +114,8 @@ impl ItemResult {
 }
 
 impl Report {
-    /// Whether the protected sale kept stock and limit, and the database confirms it.
+    /// Whether the protected sale stayed within the stock and the per-customer limit, and the
+    /// database confirms it.
     pub(super) fn is_correct(&self) -> bool {
         self.violation().is_none()
     }
@@ -133,13 +134,13 @@ impl Report {
         }
     }
 
-    /// The figures of the unprotected article, and of the last protected one.
+    /// The figures of the unprotected item, and of the last protected one.
     pub(super) fn sales(&self) -> Vec<Figures> {
         let results = std::iter::once(&self.unprotected).chain(self.protected.last());
         results.map(|result| result.figures.clone()).collect()
     }
 
-    /// The whole report. Its sentences are wrapped at `width` columns.
+    /// Renders the whole report, wrapping its sentences at `width` columns.
     pub(super) fn render(&self, width: usize) -> String {
         let orders = self.sum(|tally| tally.orders);
         let time = self.protected.iter().map(|result| result.time).sum();

@@ -1,4 +1,4 @@
-//! The protected sale: one article after another, each with the same stock.
+//! The protected sale: one item after another, each with the same stock.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,31 +17,32 @@ use crate::error_chain::chain;
 use crate::inventory::Inventory;
 use crate::service::Requests;
 
-/// How long requests in flight are awaited at the end. After that their outcome counts as unknown.
+/// How long to wait for requests that are in flight when the sale ends. After that, their outcome
+/// counts as unknown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The pause between two articles.
+/// The pause between selling out one item and creating the next.
 const NEXT_ITEM_DELAY: Duration = Duration::from_secs(1);
 
 /// The pause before an audit is retried, while the database is down.
 const AUDIT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The sale.
+/// The state of the protected sale.
 #[derive(Debug)]
 pub(super) struct Sale {
-    /// Creates and checks the records. Buyers use `instances`.
+    /// Used to create and audit the records. Buyers go through `instances` instead.
     pub(super) inventory: Inventory,
     pub(super) instances: Arc<Instances>,
     pub(super) requests: Arc<Requests>,
     pub(super) buyers: u64,
-    /// The article on sale, or the latest one.
+    /// The item on sale, or the latest one.
     pub(super) item: Mutex<Arc<Item>>,
     /// Ends the sale.
     pub(super) end: CancellationToken,
 }
 
 impl Sale {
-    /// Sells the first article, and then those with these SKUs. Returns at the end of the sale.
+    /// Sells the current item, and then one item for each of `skus`. Returns when the sale ends.
     pub(super) async fn run(
         &self,
         mut skus: impl Iterator<Item = String>,
@@ -72,12 +73,12 @@ impl Sale {
         !self.item().sold_out.is_cancelled() && !self.end.is_cancelled()
     }
 
-    /// What each instance does with orders of the article on sale.
+    /// Returns how each instance handles orders for the item on sale.
     pub(super) fn instance_states(&self) -> [State; INSTANCE_COUNT] {
         self.instances.states()
     }
 
-    /// Sells the article until it is sold out or the sale ends, and compares the result with the
+    /// Sells the item until it is sold out or the sale ends, and compares the result with the
     /// database.
     async fn sell_current_item(&self) -> ItemResult {
         let item = self.item();

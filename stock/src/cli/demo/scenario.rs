@@ -1,4 +1,4 @@
-//! The course of the demo: the unprotected sale, and then the protected one.
+//! Runs the demo from start to finish: first the unprotected sale, and then the protected one.
 
 use std::convert::Infallible;
 use std::io::IsTerminal as _;
@@ -25,10 +25,9 @@ use super::unprotected;
 use crate::service::Service;
 use crate::settings::RepositoryKind;
 
-/// How long the protected sale lasts if there is no terminal for Ctrl-C, in seconds.
+/// How long the protected sale lasts if there is no terminal on which to press Ctrl-C.
 const UNATTENDED_SALE_SECONDS: u64 = 10;
 
-/// How long the unprotected sale lasts at most.
 const MAX_UNPROTECTED_DURATION: Duration = Duration::from_secs(15);
 
 /// How often the figures are updated.
@@ -36,14 +35,14 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(400);
 
 const STOPPED_EARLY_MESSAGE: &str = "the demo was stopped before the protected sale started";
 
-/// What both sales share.
+/// The state that both sales share.
 pub(super) struct Scenario<'a> {
     pub(super) demo: &'a Demo,
     /// The service of the control room.
     pub(super) service: &'a Service,
     pub(super) instances: Arc<Instances>,
     pub(super) screen: &'a Screen,
-    /// The beginning of every SKU.
+    /// The prefix of every SKU.
     pub(super) prefix: &'a str,
     /// Cancelled by Ctrl-C.
     pub(super) stop: &'a CancellationToken,
@@ -161,7 +160,7 @@ impl Scenario<'_> {
         })
     }
 
-    /// Says what each part of the protected sale does.
+    /// Returns the text that explains how the protected sale works.
     fn explanation(&self) -> String {
         let instance = self.service.inventory().instance();
         let nodes = instance.locks().redlock.votes().nodes();
@@ -230,7 +229,7 @@ async fn fail_nodes(nodes: Option<&Nodes<'_>>) -> Infallible {
     }
 }
 
-/// Ends a sale after this time, if there is one.
+/// Cancels `end` after `time`, or never if `time` is `None`.
 async fn end_after(time: Option<Duration>, end: &CancellationToken) -> Infallible {
     if let Some(time) = time {
         sleep(time).await;

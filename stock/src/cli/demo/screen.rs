@@ -1,4 +1,5 @@
-//! Prints the events of a sale. On a terminal, the last line shows the current figures.
+//! Prints the events of a sale. On a terminal, a status line at the bottom shows the current
+//! figures.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::process::{Command, Stdio};
@@ -8,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::wrap::{TERMINAL_WIDTH, wrap};
 
-/// Erases the line that shows the figures.
+/// The escape sequence that erases the status line.
 const ERASE_LINE: &str = "\r\x1b[2K";
 
 /// How many seconds visitors have to open the control room.
@@ -57,7 +58,7 @@ impl Screen {
         }
     }
 
-    /// Prints a line that stays, with minutes and seconds since the start.
+    /// Prints a permanent line, prefixed with the minutes and seconds since the demo started.
     pub(super) fn print_event(&self, line: &str) {
         let seconds = self.opened.elapsed().as_secs();
         let time = format!("{:02}:{:02} ", seconds / 60, seconds % 60);
@@ -71,7 +72,7 @@ impl Screen {
         self.write(&format!("{time}{text}\n"), &status_line);
     }
 
-    /// Replaces the last line on a terminal. Prints nothing elsewhere.
+    /// Replaces the status line. Prints nothing if there is no terminal.
     pub(super) fn set_status_line(&self, line: &str) {
         let mut status_line = self.status_line.lock();
         // Drop the words that do not fit, because `ERASE_LINE` erases only one row of the terminal.

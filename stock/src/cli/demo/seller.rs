@@ -14,8 +14,8 @@ use crate::inventory::Inventory;
 use crate::service::{BoundListener, Service};
 use crate::settings::Settings;
 
-/// A running instance. Dropping it kills it: its requests get no response, and its open transaction
-/// is rolled back.
+/// A running instance. Dropping this value kills the instance: its requests get no response, and
+/// its open transaction is rolled back.
 #[derive(Debug)]
 pub(super) struct Seller {
     /// NOTE: this must be the first field, so that it is dropped first.
@@ -23,18 +23,19 @@ pub(super) struct Seller {
     service: Service,
 }
 
-/// What a crash ends.
+/// The runtime and connections that stand in for an instance's process. Dropping them simulates a
+/// crash.
 #[derive(Debug)]
 struct SimulatedProcess {
     handle: Handle,
-    /// `None` only while it is dropped.
+    /// The runtime, which is `None` only during `drop`.
     runtime: Option<Runtime>,
     /// Its connections to the simulated lock nodes.
     links: Vec<SimLink>,
 }
 
 impl Seller {
-    /// Starts an instance on the database and the lock nodes of `control_room`.
+    /// Starts an instance that uses the same database and lock nodes as `control_room`.
     pub(super) async fn start(
         settings: &Settings,
         control_room: Arc<Instance>,

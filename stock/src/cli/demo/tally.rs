@@ -1,19 +1,20 @@
-//! Counts what buyers were told. This is the only side of a sale that the database does not have.
+//! Counts the responses that buyers received. This is the only part of a sale that the database
+//! does not record.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
 
-/// The sums over all buyers of an article.
+/// The totals across all buyers of one item.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
     /// Paid orders.
     pub(super) orders: u64,
     /// The units of these orders.
     pub(super) sold: u64,
-    /// The units of orders that wait for a response. The database may have them as locked, or as
-    /// paid.
+    /// The units in orders that are still waiting for a response. The database may show them as
+    /// locked or as paid.
     pub(super) in_doubt: u64,
     /// Payments that were rejected, although their units had been locked.
     pub(super) rejected_payments: u64,
@@ -21,7 +22,7 @@ pub(super) struct Tally {
     pub(super) over_limit: u64,
     /// Requests that had to be sent again.
     pub(super) retries: u64,
-    /// The units of each bot. Other customers order only once.
+    /// The units that each bot has bought. Other customers order only once, so they need no entry.
     bots: BTreeMap<u32, u64>,
     /// The most units that one customer has bought.
     pub(super) max_per_customer: u64,
@@ -41,7 +42,7 @@ impl Tally {
     }
 }
 
-/// The figures of an article. `units + oversold` is `sold + left`.
+/// The sales figures of one item. `units + oversold` always equals `sold + left`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Figures {
     pub(super) title: &'static str,
@@ -53,7 +54,8 @@ pub(super) struct Figures {
     pub(super) oversold: u64,
     pub(super) orders: u64,
     pub(super) over_limit: u64,
-    /// For programs that read `/v1/room`. The demo ships nothing, so all sold units are in orders.
+    /// Included for programs that read `/v1/room`. The demo ships nothing, so this is 0, and all
+    /// sold units count as `in_orders`.
     shipped: u64,
     in_orders: u64,
 }

@@ -1,6 +1,6 @@
 //! Breaks long lines between words, because a terminal would break them anywhere.
 
-/// The width of the usual terminal.
+/// The width of a standard terminal, in columns.
 pub(super) const TERMINAL_WIDTH: usize = 80;
 
 /// Splits a text into lines of at most `width` characters. A longer word, such as a URL, stays

@@ -11,11 +11,11 @@ const RESTART_GUARD_HINT: &str = "expected max-ttl, off or whole seconds from 1 
 /// How long to wait for a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wait {
-    /// No wait for a holder, as with `try_lock`.
+    /// Do not wait for the current holder, as with `try_lock`.
     TryOnce,
-    /// This long.
+    /// Wait at most this long.
     For(Duration),
-    /// Without a limit.
+    /// Wait without a time limit.
     Forever,
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
 ///
 /// # Errors
 ///
-/// Returns the allowed values.
+/// If the text is invalid. The error lists the allowed values.
 pub(crate) fn parse_restart_guard(text: &str) -> Result<RestartGuard, String> {
     match (text, text.parse()) {
         ("max-ttl", _) => Ok(RestartGuard::MaxTtl),
@@ -58,7 +58,7 @@ pub(crate) fn parse_restart_guard(text: &str) -> Result<RestartGuard, String> {
     }
 }
 
-/// Writes a time as an option takes it.
+/// Formats a duration in the syntax that the options accept, such as `1h30m`.
 pub(crate) fn format_flag_time(time: Duration) -> String {
     humantime::format_duration(time)
         .to_string()

@@ -1,5 +1,5 @@
-//! Standard error. `run` writes it from a thread of its own, because a full pipe or a paused
-//! terminal must not keep a lock, delay a job or block a signal.
+//! Writes to standard error. `run` does this on a separate thread, so that a full pipe or a paused
+//! terminal cannot keep a lock held, delay a job or block a signal.
 
 use std::io::{self, Write as _};
 use std::sync::OnceLock;
@@ -7,14 +7,14 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 
 use tokio::sync::oneshot;
 
-/// Most lines that wait for a blocked output. Later ones are dropped.
+/// How many lines may queue up while standard error is blocked. Further lines are dropped.
 const MAX_QUEUED_LINES: usize = 1024;
 
 static WRITER_THREAD: OnceLock<SyncSender<WriterMessage>> = OnceLock::new();
 
 enum WriterMessage {
     Line(String),
-    /// Is dropped when all earlier lines are written.
+    /// The writer drops this sender once it has written all earlier lines.
     Flush(oneshot::Sender<()>),
 }
 
@@ -52,8 +52,8 @@ pub(super) fn print(line: &str) {
     }
 }
 
-/// Writes in one call, so that the job's output cannot split the line. An error is ignored,
-/// because there is no place left to report it.
+/// Writes the line in one call, so that the job's output cannot split it. Errors are ignored,
+/// because there is nowhere left to report them.
 fn write_line(line: &str) {
     let _ = io::stderr().write_all(line.as_bytes());
 }

@@ -1,7 +1,7 @@
 //! Deletes a lock key on one node.
 //!
-//! One script compares and deletes the value that was seen there. A lock that another client takes
-//! in the meantime has another value, and stays.
+//! A script deletes the key only if it still has the value that we saw on that node. If another
+//! client takes the lock in the meantime, its value differs, so its lock is left alone.
 
 use std::fmt;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const RELEASE_SCRIPT: &str = include_str!("../release.lua");
 /// How much longer than the node timeout a release may take, because it opens a connection.
 const CONNECTING: Duration = Duration::from_secs(2);
 
-/// One node: what was seen there, and the result.
+/// The release on one node: what the inspection saw there, and the result of the deletion.
 pub(super) struct NodeRelease {
     handle: RedisNode,
     seen: NodeInspection,
@@ -29,13 +29,13 @@ pub(super) struct NodeRelease {
 pub(super) enum DeletionResult {
     /// There was nothing to delete.
     Free,
-    /// The value that was seen is deleted.
+    /// The key still had the value that we saw, and was deleted.
     Released,
-    /// The key never expires, so it may be data.
+    /// The key was left alone, because it never expires and may be data.
     Kept,
-    /// The key no longer held that value.
+    /// The key no longer had the value that we saw.
     Changed,
-    /// The result is unknown.
+    /// The node failed for this reason, so the result is unknown.
     Failed(String),
 }
 
@@ -69,8 +69,9 @@ impl NodeRelease {
         !self.has_failed() && self.deletion != DeletionResult::Kept
     }
 
-    /// Whether `state` shows the lock that was seen on this node. The value of a shared lock
-    /// changes with each renewal, so it is the same lock while one of its readers is left.
+    /// Whether `state` shows the same lock that we saw on this node. The value of a shared lock
+    /// changes with each renewal, so it counts as the same lock as long as one of its readers
+    /// remains.
     pub(super) fn is_same_lock(&self, state: &NodeState) -> bool {
         let seen = &self.seen.state;
         if self.deletion == DeletionResult::Kept || seen.value().is_none() {
@@ -103,7 +104,8 @@ impl NodeRelease {
         };
     }
 
-    /// Uses `EVAL`, or `SCRIPT LOAD` and `EVALSHA` if the user may not do that.
+    /// Runs the release script with `EVAL`, or with `SCRIPT LOAD` and `EVALSHA` if the Redis user
+    /// may not call `EVAL`.
     async fn run_script(&self, key: &str, value: &[u8]) -> Result<redis::Value, NodeError> {
         let call = |name: &str, script: &str| {
             let mut command = Cmd::new();

@@ -1,4 +1,4 @@
-//! Acquires the lock of `redlock run`, as its options say.
+//! Acquires the lock for `redlock run`, waiting or skipping according to the options.
 
 use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
@@ -14,20 +14,22 @@ use crate::output::{self, FatalError, Output, RESTART_GUARD_OFF_FLAG};
 use crate::run::conflicts::{blocking_names, warn_of_outer_run};
 use crate::run::target::LockTarget;
 
-/// A longer wait for the lock is explained. Its cause is checked this often.
+/// After waiting this long for the lock, we print the reason, and then check it again at this
+/// interval.
 const EXPLAIN_WAIT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The cause of a wait.
 #[derive(PartialEq)]
 enum WaitReason {
-    /// Any holder. A busy lock would fill the log if each one were named.
+    /// Another client holds the lock. Holders are not told apart, because a busy lock would flood
+    /// the log if each one were reported.
     Holder,
-    /// The kinds of failure that leave no quorum.
+    /// Too few nodes vote, because of these kinds of failure.
     Nodes(Vec<Discriminant<Cause>>),
 }
 
-/// Acquires the lock, and explains a long wait. `None` if another client holds it and the command
-/// is to be skipped.
+/// Acquires the lock, and prints the reason if that takes long. Returns `None` if another client
+/// holds the lock and the command should be skipped.
 pub(crate) async fn acquire(
     redlock: &Redlock,
     target: &LockTarget<'_>,
@@ -63,9 +65,9 @@ pub(crate) async fn acquire(
     Ok(guard)
 }
 
-/// Waits for the lock. If the time runs out without a known holder, ends with a `try_lock`, which
-/// has its own time for connecting and for ties. So a short wait never fails where `--wait 0` would
-/// succeed.
+/// Waits up to `wait` for the lock. If the time runs out and no holder is known, this makes a final
+/// `try_lock`, which gets its own time to connect and to resolve ties. That way, a short wait never
+/// fails where `--wait 0` would succeed.
 async fn acquire_within(
     wait: Duration,
     redlock: &Redlock,
@@ -92,8 +94,8 @@ async fn acquire_within(
     acquired
 }
 
-/// Converts `error`. Of several names, the message then has the first held one, and the JSON has
-/// all held ones.
+/// Converts `error` into a fatal error. If the run locks several names, the message shows the first
+/// one that is held, and the JSON lists all that are held.
 async fn error_with_held_names(
     redlock: &Redlock,
     target: &LockTarget<'_>,
@@ -108,7 +110,7 @@ async fn error_with_held_names(
         return error.into();
     };
     let held = blocking_names(redlock, target).await;
-    // The error has the holder of the first name that is held.
+    // Show the first held name, because the holder in the error belongs to that name.
     if *has_several_names && let Some(first) = held.first() {
         resource.clone_from(first);
         *has_several_names = false;
@@ -116,14 +118,14 @@ async fn error_with_held_names(
     FatalError::from(error).with_detail("held", json!(held))
 }
 
-/// Returns the name for which the run waits first.
+/// Returns the first held name that the run is waiting for, or else the target's label.
 async fn first_held_name(redlock: &Redlock, target: &LockTarget<'_>) -> String {
     let first = blocking_names(redlock, target).await.into_iter().next();
     first.unwrap_or_else(|| target.label())
 }
 
-/// Says why the wait lasts, and again whenever that changes. Returns only if the lock cannot
-/// become free.
+/// Prints why the run is still waiting, and prints it again whenever the reason changes. Returns
+/// only if the lock can never become free.
 async fn explain_wait(
     redlock: &Redlock,
     target: &LockTarget<'_>,
@@ -155,8 +157,8 @@ async fn explain_wait(
     }
 }
 
-/// Returns the holder of the lock, or those of all slots. `None` if one may be free. Fails if every
-/// choice is blocked by a key that never expires.
+/// Returns the holder of the lock, or the holders of all slots. Returns `None` if the lock or one
+/// of the slots may be free. Fails if every choice is blocked by a key that never expires.
 async fn describe_holders(
     redlock: &Redlock,
     target: &LockTarget<'_>,
@@ -179,8 +181,8 @@ async fn describe_holders(
     Ok(holders.map(|holders| holders.join(", ")))
 }
 
-/// Warns if two URLs lead to one server. That is only known once both are connected, which may be
-/// after the lock was won.
+/// Warns if two URLs point to the same server. We only find out once both are connected, which may
+/// be after the lock was acquired.
 pub(crate) fn warn_of_duplicate_servers(redlock: &Redlock, output: Output) {
     let mut failures = redlock.node_failures().into_iter();
     if let Some(failure) =
@@ -197,8 +199,8 @@ fn with_at_least(request: LockRequest, options: &Run) -> LockRequest {
     request.hold_at_least(options.at_least)
 }
 
-/// Acquires the lock unless another client holds it. Waits for nodes, but not for the holder: a
-/// short command would then run again on each host.
+/// Acquires the lock unless another client holds it. This waits for nodes to become available, but
+/// never for the holder, because a short command would then run again on each host.
 async fn acquire_unless_held(
     redlock: &Redlock,
     target: &LockTarget<'_>,
@@ -268,7 +270,8 @@ async fn acquire_unless_held(
     }
 }
 
-/// Explains a skip although no holder is known. All hosts may skip for the same reason.
+/// Returns the warning for skipping the command when no holder is known. Every host may be skipping
+/// it for the same reason.
 fn no_majority_warning(target: &LockTarget<'_>, failures: &[NodeFailure]) -> String {
     let label = target.label();
     let warning = format!(
@@ -281,7 +284,7 @@ fn no_majority_warning(target: &LockTarget<'_>, failures: &[NodeFailure]) -> Str
     format!("{warning}. {}", join_failures(failures))
 }
 
-/// Explains a wait in which the nodes that vote are no quorum.
+/// Returns the warning for waiting because too few nodes vote to form a quorum.
 fn too_few_nodes_warning(failures: &[NodeFailure]) -> String {
     let hint = hint_for_tests(failures, RESTART_GUARD_OFF_FLAG);
     format!("waiting for lock nodes: {}{hint}", join_failures(failures))

@@ -24,8 +24,8 @@ const DEFAULT_PATH: &str = if cfg!(target_env = "musl") {
     "/bin:/usr/bin"
 };
 
-/// Starts the command, with `input` as its standard input. It joins the process group `group`,
-/// or gets one of its own.
+/// Starts the command with `input` as its standard input. The command joins the process group
+/// `group`, or gets its own group if that is `None`.
 pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> nix::Result<Pid> {
     let (program, args) = command.split_first().ok_or(Errno::ENOENT)?;
     match spawn(command, input, group) {
@@ -59,8 +59,8 @@ pub(crate) fn check_startable(command: &[OsString]) -> Result<(), FatalError> {
     Err(start_error(&program, &error.into()))
 }
 
-/// Fails for a script that begins like `#!/usr/bin/env python3`, if that program is not in `PATH`.
-/// The system would start `env`, but the job would not run.
+/// Fails if the script starts with a line such as `#!/usr/bin/env python3`, and that program is not
+/// in `PATH`. The system would start `env` successfully, but the job would not run.
 fn check_env_shebang(script: &Path) -> Result<(), FatalError> {
     let line = untruncated_first_line(script).unwrap_or_default();
     let words: Vec<_> = shebang_words(&line).collect();
@@ -77,7 +77,7 @@ fn check_env_shebang(script: &Path) -> Result<(), FatalError> {
     Ok(())
 }
 
-/// Returns why the system will not execute `file`. `None` if it might.
+/// Returns the error that executing `file` would cause, or `None` if it might succeed.
 fn exec_error(file: &Path) -> Option<Errno> {
     match accessat(CWD, file, Access::EXEC_OK, AtFlags::EACCESS) {
         Ok(()) => (!file.is_file()).then_some(Errno::EACCES),
@@ -92,19 +92,19 @@ fn interpreter_exec_error(script: &Path) -> Option<Errno> {
     exec_error(Path::new(OsStr::from_bytes(shebang_interpreter(&line)?)))
 }
 
-/// Returns the program that the first `line` of a script names.
+/// Returns the interpreter named on a script's first `line`.
 fn shebang_interpreter(line: &[u8]) -> Option<&[u8]> {
     shebang_words(line).next()
 }
 
-/// Returns the words behind the `#!` of `line`.
+/// Returns the words that follow the `#!` in `line`.
 fn shebang_words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let words = line.strip_prefix(b"#!").unwrap_or_default();
     let words = words.split(|byte| b" \t".contains(byte));
     words.filter(|word| !word.is_empty())
 }
 
-/// Returns the failure for a command that the system has failed to start with `error`.
+/// Returns the fatal error to report when starting `program` failed with `error`.
 pub(crate) fn start_error(program: &OsStr, error: &io::Error) -> FatalError {
     let name = program.to_string_lossy();
     match find_executable(program).and_then(|file| explain_start_error(&file, error)) {
@@ -113,7 +113,8 @@ pub(crate) fn start_error(program: &OsStr, error: &io::Error) -> FatalError {
     }
 }
 
-/// Explains an error that is not about `file` itself, although it seems so.
+/// Explains an error that seems to be about `file`, but is really about its interpreter or its
+/// dynamic loader.
 fn explain_start_error(file: &Path, error: &io::Error) -> Option<String> {
     let is_missing = error.kind() == io::ErrorKind::NotFound;
     let line = first_line(file)?;
@@ -133,7 +134,8 @@ fn explain_start_error(file: &Path, error: &io::Error) -> Option<String> {
     }
 }
 
-/// `std` cannot do this: it passes the blocked signals of this process on to the child.
+/// Spawns the command with `posix_spawnp`. `std::process::Command` is not an option, because it
+/// would pass this process's blocked signals on to the child.
 fn spawn(command: &[OsString], input: RawFd, group: Option<Pid>) -> nix::Result<Pid> {
     let mut files = PosixSpawnFileActions::init()?;
     files.add_dup2(input, 0)?;
@@ -169,7 +171,7 @@ fn find_executable(program: &OsStr) -> Option<PathBuf> {
     files.find(|file| file.is_file() && is_executable(file))
 }
 
-/// Returns the files that the system tries for `program`, in its order.
+/// Returns the paths that the system tries for `program`, in the order in which it tries them.
 fn candidate_paths(program: &OsStr) -> Vec<PathBuf> {
     if program.is_empty() || program.as_bytes().contains(&b'/') {
         return vec![program.into()];
@@ -183,7 +185,8 @@ fn is_executable(file: &Path) -> bool {
     rustix::fs::access(file, Access::EXEC_OK).is_ok()
 }
 
-/// `None` for a line that may be cut off within the name of a program.
+/// Returns the file's first line, or `None` if it is so long that it may have been cut off in the
+/// middle of a program name.
 fn untruncated_first_line(file: &Path) -> Option<Vec<u8>> {
     first_line(file).filter(|line| (line.len() as u64) < MAX_SHEBANG_BYTES)
 }

@@ -1,4 +1,5 @@
-//! Finds out which names of `redlock run` are held, and whether an outer run holds them.
+//! Finds out which of the names that `redlock run` wants are held, and whether an enclosing
+//! `redlock run` holds them.
 
 use std::env;
 
@@ -8,9 +9,9 @@ use redlock::{Cause, LockState, Redlock, Resource};
 use crate::output::{self, Output};
 use crate::run::target::LockTarget;
 
-/// The variable with the names of the run around this process.
+/// The environment variable that lists the names locked by the nearest enclosing run.
 pub(crate) const RESOURCE_VAR: &str = "REDLOCK_RESOURCE";
-/// The variable with the names of the runs around that one.
+/// The environment variable that lists the names locked by all other enclosing runs.
 pub(crate) const OUTER_RESOURCE_VAR: &str = "REDLOCK_OUTER_RESOURCE";
 
 /// Returns the names that outer runs have locked, one on each line. `None` if this run is not
@@ -23,7 +24,8 @@ pub(crate) fn outer_names() -> Option<String> {
     })
 }
 
-/// Warns if this run cannot get its lock while an outer run lasts.
+/// Warns if an outer run holds the lock that this run needs, so that this run cannot acquire it
+/// until the outer one ends.
 pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &LockTarget<'_>, output: Output) {
     let Some(outer) = outer_names() else { return };
     let is_outer = |name: &&String| outer.lines().any(|line| line == *name);
@@ -44,8 +46,8 @@ pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &LockTarget<'_>
     ));
 }
 
-/// Returns the names that have kept `target` out. Of several names, these are the ones that are
-/// held now. Empty for slots.
+/// Returns the names that prevented locking `target`. If it has several names, only those that are
+/// currently held are returned. The result is empty for slots.
 pub(crate) async fn blocking_names(redlock: &Redlock, target: &LockTarget<'_>) -> Vec<String> {
     match &target.choices()[..] {
         _ if matches!(target, LockTarget::Slots { .. }) => Vec::new(),
@@ -56,7 +58,7 @@ pub(crate) async fn blocking_names(redlock: &Redlock, target: &LockTarget<'_>) -
     }
 }
 
-/// Reads the state of each name of `resource`, and returns those that keep `target` out.
+/// Reads the state of each name in `resource`, and returns those that block `target`.
 async fn read_blocking_names(
     redlock: &Redlock,
     target: &LockTarget<'_>,

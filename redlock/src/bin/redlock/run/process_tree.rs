@@ -1,8 +1,9 @@
 //! Finds, signals and reaps the processes of a job.
 //!
-//! With `/proc`, this process adopts the job's orphans (`PR_SET_CHILD_SUBREAPER`), so it finds
-//! every descendant by its parents. With `ps`, as on macOS, orphans are found by their process
-//! group, or because they were seen before. With neither, the job is the command's process group.
+//! If `/proc` is available, this process adopts the job's orphans (`PR_SET_CHILD_SUBREAPER`), so it
+//! can find every descendant by following parent ids. If only `ps` is available, as on macOS, it
+//! recognises orphans by their process group, or from an earlier scan. With neither, it treats the
+//! command's process group as the job.
 
 mod children;
 mod table;
@@ -21,24 +22,27 @@ pub(crate) use self::children::{ChildEvent, reap_children};
 pub(crate) use self::table::WATCHDOG_NAME;
 use self::table::{Process, ProcessSource, ProcessState};
 
-/// A process that survives SIGKILL for this long hangs in the kernel, or belongs to another user.
+/// How long to wait for processes to exit after SIGKILL. One that survives longer is stuck in the
+/// kernel, or belongs to another user.
 pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often to check whether killed processes have ended.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// How often to look for processes that were started while their parents were being stopped.
+/// How many times to scan for processes that were started while we were stopping their parents.
 const MAX_FREEZE_PASSES: usize = 8;
 
 /// Which processes of a job get a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reach {
     All,
-    /// Those that a signal from the terminal has missed.
+    /// The processes outside the caller's process group, which a signal from the terminal did not
+    /// reach.
     OutsideCallersGroup,
-    /// Those that have not left the command's process group.
+    /// The processes that are still in the command's process group.
     CommandsGroup,
     /// The command alone.
     Command,
-    /// The command, if a signal from the terminal has missed it.
+    /// Only the command, and only if it is outside the caller's process group, so that a signal
+    /// from the terminal did not reach it.
     CommandOutsideCallersGroup,
 }
 
@@ -47,15 +51,17 @@ pub(crate) struct ProcessTree {
     source: Option<ProcessSource>,
     /// Whether orphans become children of this process.
     adopts_orphans: bool,
-    /// The process group of `redlock`, which may have processes of the caller too.
+    /// The process group of `redlock`, which may also contain the caller's processes.
     callers_group: Pid,
-    /// Whether that group was made for `redlock`, so that its orphans are the job's.
+    /// Whether `callers_group` was created for `redlock`, in which case any orphans in it belong
+    /// to the job.
     is_group_ours: bool,
     /// The command, until it has ended.
     command: Option<Pid>,
-    /// The group that was made for the command, until it is empty and its id may be reused.
+    /// The process group that was created for the command. It is cleared once the group is empty,
+    /// because its id may then be reused.
     own_group: Option<Pid>,
-    /// The processes at the last search, parents before their children.
+    /// The processes found by the last scan, with parents before their children.
     members: Vec<Process>,
     has_children: bool,
 }
@@ -84,14 +90,14 @@ impl ProcessTree {
         self.source.is_some()
     }
 
-    /// Notes that the command has started.
+    /// Records that the command has started.
     pub(crate) fn track_command(&mut self, command: Pid, has_own_group: bool) {
         self.command = Some(command);
         self.own_group = has_own_group.then_some(command);
     }
 
-    /// Sends `signal` once to each process. Errors are ignored: the process has ended, or is
-    /// awaited.
+    /// Sends `signal` once to each process that `reach` selects. Errors are ignored, because the
+    /// process has either exited already, or will be waited for.
     pub(crate) fn signal(&mut self, signal: Signal, reach: Reach) {
         if matches!(reach, Reach::Command | Reach::CommandOutsideCallersGroup) {
             let is_reached = |command: &Pid| {
@@ -168,7 +174,7 @@ impl ProcessTree {
         self.signal(Signal::SIGKILL, Reach::All);
     }
 
-    /// Kills every process, and waits until they are gone, at most [`KILL_TIMEOUT`].
+    /// Kills every process, and waits up to [`KILL_TIMEOUT`] for them to exit.
     pub(crate) async fn kill_and_wait(&mut self) {
         let started = Instant::now();
         loop {
@@ -216,7 +222,7 @@ impl ProcessTree {
                 .all(|member| member.state == ProcessState::Dead)
     }
 
-    /// Whether no process is known to run.
+    /// Whether a scan shows that none of the job's processes is running.
     pub(crate) fn is_stopped(&mut self) -> bool {
         self.find_members()
             && self
@@ -225,21 +231,23 @@ impl ProcessTree {
                 .all(|member| member.state != ProcessState::Running)
     }
 
-    /// Whether a process that has fallen silent is stopped. Without a list, its silence must do.
+    /// Whether the process `pid`, which has stopped sending messages, is in the stopped state. If
+    /// processes cannot be listed, we assume from its silence that it is.
     pub(crate) fn is_process_stopped(&self, pid: Pid) -> bool {
         let process = self.source.and_then(|source| source.process(pid));
         process.is_none_or(|process| process.state == ProcessState::Stopped)
     }
 
-    /// Notes the present processes, if they could not be found as orphans.
+    /// Records the job's current processes, if we cannot adopt orphans and so could not find them
+    /// later.
     pub(crate) fn remember_members(&mut self) {
         if !self.adopts_orphans {
             self.find_members();
         }
     }
 
-    /// Whether the command leads a process group, and runs while another process of that group
-    /// is stopped. This is how `timeout` looks when its child wants to use the terminal.
+    /// Whether the command leads a process group and is running, while another process in that
+    /// group is stopped. This is the state of `timeout` when its child tries to use the terminal.
     pub(crate) fn waits_for_terminal(&mut self) -> bool {
         let is_leader = |command: &Pid| getpgid(Some(*command)) == Ok(*command);
         let Some(command) = self.command.filter(is_leader) else {
@@ -256,7 +264,8 @@ impl ProcessTree {
         first.is_some_and(|member| member.pid != command)
     }
 
-    /// Finds the members. False if the processes cannot be listed.
+    /// Scans for the job's processes, and updates `members`. Returns false if processes cannot be
+    /// listed.
     fn find_members(&mut self) -> bool {
         let Some(mut others) = self.source.and_then(ProcessSource::processes) else {
             self.members.retain(|member| kill(member.pid, None).is_ok());
@@ -285,7 +294,8 @@ impl ProcessTree {
             || self.members.iter().any(|member| member.pid == process.pid)
     }
 
-    /// The other commands of a pipeline are in this group too, as children of the caller.
+    /// Whether `process` is an orphan of the job in the process group of `redlock`. Children of the
+    /// caller do not count, because the other commands of a pipeline are in this group too.
     fn is_orphan_in_our_group(&self, process: &Process, caller: Option<Pid>) -> bool {
         self.is_group_ours
             && self.own_group.is_none()
@@ -295,8 +305,8 @@ impl ProcessTree {
     }
 }
 
-/// Returns the `members` that a nested `redlock run` forwards `signal` to. Many programs take a
-/// second SIGTERM for an order to stop at once.
+/// Returns the `members` to which a nested `redlock run` forwards `signal`. We skip them, because
+/// many programs treat a second SIGTERM as a request to exit immediately.
 fn nested_job_members(members: &[Process], signal: Signal) -> Vec<Process> {
     let mut nested = Vec::new();
     if !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP | Signal::SIGCONT) {

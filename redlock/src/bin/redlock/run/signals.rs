@@ -1,7 +1,7 @@
 //! The signals that `redlock run` receives.
 //!
-//! They are blocked and read, and get no handler. So they keep their default action, and this
-//! process can stop or die of one when the job has.
+//! We block the signals and read them, instead of installing handlers. That way they keep their
+//! default action, so this process can stop or die from the same signal as the job.
 
 mod inbox;
 
@@ -16,7 +16,8 @@ use self::inbox::Inbox;
 use crate::output::FatalError;
 use crate::run::terminal::{Terminal, send_to_own_group};
 
-/// Any other signal that ends a process acts like SIGKILL.
+/// The signals that `redlock run` handles. Any other signal that terminates a process has the same
+/// effect as SIGKILL.
 const HANDLED_SIGNALS: [Signal; 11] = [
     Signal::SIGHUP,
     Signal::SIGINT,
@@ -35,7 +36,7 @@ const HANDLED_SIGNALS: [Signal; 11] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SignalIntent {
     End,
-    /// Only the command knows.
+    /// SIGUSR1 or SIGUSR2, whose meaning is up to the command.
     Custom,
     Stop,
     Continue,
@@ -60,21 +61,22 @@ impl SignalIntent {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReceivedSignal {
     pub(crate) signal: Signal,
-    /// Whether the terminal has sent it, and so to the whole process group.
+    /// Whether the signal came from the terminal, in which case the whole process group received
+    /// it.
     pub(crate) is_from_terminal: bool,
 }
 
 /// The signals that this process handles.
 pub(crate) struct Signals {
     inbox: Inbox,
-    /// Taken from the inbox, and not handled yet.
+    /// Signals that were read from the inbox but not handled yet.
     taken: VecDeque<ReceivedSignal>,
-    /// Whether a signal that ends a process was handed out.
+    /// Whether a terminating signal has already been returned to a caller.
     was_asked_to_end: bool,
 }
 
 impl Signals {
-    /// Begins to handle signals.
+    /// Starts handling signals.
     // NOTE: call this before starting any thread. It blocks the signals in this thread, and only
     // threads that start later inherit that.
     pub(crate) fn listen() -> Result<Self, FatalError> {
@@ -107,14 +109,15 @@ impl Signals {
         received
     }
 
-    /// Waits for a signal that ends a process, unless one has arrived before.
+    /// Waits for a terminating signal. Returns immediately if one has already been received.
     pub(crate) async fn wait_until_asked_to_end(&mut self) {
         if !self.was_asked_to_end {
             self.next_terminating().await;
         }
     }
 
-    /// Waits for a signal that ends a process. Others stop and continue this process as usual.
+    /// Waits for the next terminating signal. Meanwhile, other signals stop and continue this
+    /// process as usual.
     pub(crate) async fn next_terminating(&mut self) -> Signal {
         loop {
             let signal = self.next().await.signal;
@@ -126,7 +129,7 @@ impl Signals {
         }
     }
 
-    /// Returns the signals that have arrived, and that end a process. Does not wait.
+    /// Returns the terminating signals that have already arrived, without waiting.
     pub(crate) fn take_terminating(&mut self) -> Vec<ReceivedSignal> {
         self.drain_inbox();
         let is_ending =
@@ -137,7 +140,8 @@ impl Signals {
         ending
     }
 
-    /// Stops this process for `signal`, unless SIGCONT has come since. Returns when it continues.
+    /// Stops this process in response to `signal`, unless SIGCONT has arrived since. Returns once
+    /// the process is continued.
     // NOTE: a SIGCONT between the check and the stop is lost, as in any program that handles
     // SIGTSTP. A second Ctrl-Z and `fg` repair that.
     pub(crate) fn stop_process(&mut self, signal: Signal) {
@@ -172,7 +176,7 @@ impl Signals {
     }
 }
 
-/// Stops this process and the rest of its group at once. Returns when it continues.
+/// Stops this process and the rest of its group together. Returns once the process is continued.
 // NOTE: do not read our copy of the signal and stop later. The shell may answer the stop of a
 // calling script with SIGCONT, which cancels only a signal that is still pending. On systems other
 // than Linux the inbox may take the copy all the same, and `Signals::stop_process` then does the
@@ -190,7 +194,8 @@ fn group_leads_session() -> bool {
     getsid(None) == Ok(getpgrp())
 }
 
-/// Ends this process by `signal`. Returns in the first process of a container, which is immune.
+/// Terminates this process with `signal`. This returns only if we are the first process of a
+/// container, which is immune to the signal.
 pub(crate) fn die_by_signal(signal: Signal) {
     // Disable core dumps before dying. A dump would contain the nodes' passwords, and might
     // overwrite the command's own dump.
@@ -216,7 +221,7 @@ fn deliver_pending(signal: Signal) {
     let _ = SigSet::from(signal).thread_block();
 }
 
-/// Returns those of the handled signals that this process ignores.
+/// Returns which of the handled signals this process is set to ignore.
 fn ignored_signals() -> SigSet {
     read_ignored_from_proc()
         .or_else(probe_ignored_with_shell)
@@ -233,8 +238,8 @@ fn read_ignored_from_proc() -> Option<SigSet> {
     Some(HANDLED_SIGNALS.into_iter().filter(is_ignored).collect())
 }
 
-/// Asks a shell, because `sigaction` is unsafe. A shell cannot trap a signal that it inherits as
-/// ignored (POSIX, `trap`).
+/// Finds the ignored signals by running a shell, because calling `sigaction` would need unsafe
+/// code. A shell cannot trap a signal that it inherits as ignored (POSIX, `trap`).
 fn probe_ignored_with_shell() -> Option<SigSet> {
     let script = r#"for n; do trap "echo $n" "$n"; kill "-$n" $$; done"#;
     let numbers = HANDLED_SIGNALS.map(|signal| (signal as i32).to_string());

@@ -4,26 +4,28 @@
 //! redlock ── watchdog ── command ── descendants
 //! ```
 //!
-//! **Processes.** `redlock` holds the lock and decides. The [watchdog](crate::run::watchdog) is the
-//! parent of the command, and applies the decisions. It is outside the process group of `redlock`,
-//! so it outlives a signal to that group. Each of the two kills the job if the other dies.
+//! **Processes.** `redlock` holds the lock and makes the decisions. The
+//! [watchdog](crate::run::watchdog) is the command's parent, and carries them out. It runs outside
+//! the process group of `redlock`, so it survives a signal to that group. If either of the two
+//! dies, the other kills the job.
 //!
 //! **The process group and the terminal** belong to the caller. With a controlling terminal, the
 //! command stays in the group of `redlock`, so the shell's job control, pipelines and Ctrl-C for a
-//! calling script work as usual. Without one, the command gets a group of its own, so a signal to
-//! the caller's group reaches it once. So does the command of a script in the background.
-//! [`Terminal`] says how a command in another group can use the terminal.
+//! calling script work as usual. Without a terminal, or when called from a script in the
+//! background, the command gets its own group, so that a signal to the caller's group reaches it
+//! only once. [`Terminal`] explains how a command in another group can use the terminal.
 //!
-//! **The lock may end** when the command has ended by itself, or when the whole job is gone. It is
-//! renewed until then. If renewals fail, the job is gone before the validity is.
+//! **The lock may end** once the command has exited on its own, or once the whole job is gone.
+//! Until then it is renewed. If renewals fail, the job is terminated before the lease's validity
+//! runs out.
 //!
 //! | event | the job |
 //! |---|---|
-//! | `redlock` gets a signal that it handles | gets the signal, and is awaited: [`SignalForwarding`] |
-//! | a signal ends the command | is awaited; the rest of it gets SIGTERM after the grace period |
+//! | `redlock` gets a signal that it handles | gets the signal, and we wait for it: [`SignalForwarding`] |
+//! | a signal ends the command | is waited for; what remains gets SIGTERM after the grace period |
 //! | the lease is about to end, or is lost; `--max-hold` | gets SIGTERM, then SIGKILL: [`JobTiming`] |
 //! | `redlock` is stopped | is stopped too, and killed at the end of the validity |
-//! | `redlock` dies, of whatever cause | is killed |
+//! | `redlock` dies for any reason | is killed |
 
 mod forwarding;
 mod timing;
@@ -50,22 +52,23 @@ const SUDO_HINT: &str = "use `sudo redlock run` instead of `sudo` inside the com
 
 /// How a job has ended.
 pub(crate) enum JobEnd {
-    /// `redlock` did not end it. The exit is a signal only if `redlock` got that signal too.
+    /// The job ended without `redlock` terminating it. The exit is a signal only if `redlock`
+    /// received that signal too.
     Exited(Exit),
-    /// `redlock` ended it, because the lock ends.
+    /// `redlock` terminated the job, because the lock was ending.
     Lost {
         reason: LossReason,
         survivors: Survivors,
     },
 }
 
-/// What is left of a job that `redlock` has ended.
+/// Which processes remain after `redlock` has terminated a job.
 #[derive(Clone, Copy)]
 pub(crate) enum Survivors {
     Nothing,
-    /// Processes that got SIGKILL, but hang in the kernel.
+    /// Some processes were sent SIGKILL, but are stuck in the kernel.
     Killed,
-    /// This process may not be signalled.
+    /// We lack permission to signal the process with this pid.
     Forbidden(i32),
 }
 
@@ -95,8 +98,8 @@ pub(crate) struct Supervisor<'a> {
     started_at: Moment,
     /// When the watchdog was last told the deadline.
     last_heartbeat_at: Moment,
-    /// When the job must be gone for the lease. `None` after a sudden loss: it is too late for
-    /// that.
+    /// When the job must be gone, so that it does not outlive the lease. `None` after a sudden
+    /// loss of the lock, when it is already too late for that.
     lease_end: Option<Moment>,
     forwarding: SignalForwarding,
     shutdown: Option<Shutdown>,
@@ -106,12 +109,12 @@ pub(crate) struct Supervisor<'a> {
     terminate_rest_at: Option<Moment>,
     /// When the watchdog began to kill the job.
     killed_at: Option<Instant>,
-    /// What will be left if the job survives that.
+    /// What to report if any process survives being killed.
     survivors: Survivors,
     is_gone: bool,
 }
 
-/// The end of a job that `redlock` has begun.
+/// A termination of the job that `redlock` has started.
 #[derive(Clone, Copy)]
 struct Shutdown {
     reason: LossReason,
@@ -189,8 +192,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Renews a lease that ran low while `redlock` was stopped or waiting. No renewal has failed
-    /// then, so there is no reason yet to end the job.
+    /// Renews the lease if it ran low while `redlock` was stopped or waiting. No renewal has failed
+    /// in that case, so there is no reason yet to terminate the job.
     async fn renew_if_late(&self) {
         let validity = self.guard.validity();
         if self.shutdown.is_none() && self.timing.is_renewal_late(validity) {
@@ -200,7 +203,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Sends SIGTERM to the job if its time has come.
+    /// Sends SIGTERM to the job if the lock is ending, or if processes have outlived the command
+    /// for too long.
     async fn terminate_if_due(&mut self) {
         if self.shutdown.is_some() {
             return;
@@ -245,7 +249,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Tells the watchdog that `redlock` runs, and when to kill the job unless it hears more.
+    /// Tells the watchdog that `redlock` is still running, and when to kill the job if no further
+    /// heartbeat arrives.
     async fn send_heartbeat(&mut self) {
         let now = Moment::now();
         let validity = self.guard.validity();
@@ -299,7 +304,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Stops the job. The next beat continues it.
+    /// Stops the job. The next heartbeat continues it.
     async fn suspend_job(&mut self, signal: Signal, reach: Reach) -> Result<(), FatalError> {
         self.watchdog
             .send_order(Order::Suspend(signal as i32, reach))
@@ -379,7 +384,7 @@ impl<'a> Supervisor<'a> {
         self.terminate_rest_at = Some(Moment::now().after(self.timing.linger_time()));
     }
 
-    /// Returns the ending, once the lock may end.
+    /// Returns how the job ended, or `None` while the lock must still be held.
     fn job_end(&self) -> Option<JobEnd> {
         if let Some(Shutdown { reason, .. }) = self.shutdown {
             // The job is being ended. Keep the lock until all its processes are gone, even if one

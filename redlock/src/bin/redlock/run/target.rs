@@ -1,4 +1,5 @@
-//! What `redlock run` locks: all its names, alone or beside other readers, or one of its slots.
+//! What `redlock run` locks: all its names, either exclusively or shared with other readers, or one
+//! of its slots.
 
 use redlock::{Guard, LockRequest, Redlock, Resource};
 
@@ -36,7 +37,7 @@ impl<'a> LockTarget<'a> {
         }
     }
 
-    /// Returns a request that waits.
+    /// Returns a request that waits for the lock.
     pub(crate) fn lock(&self, redlock: &Redlock) -> LockRequest {
         match self {
             Self::Exclusive(names) => redlock.lock(&names[..]),
@@ -54,7 +55,7 @@ impl<'a> LockTarget<'a> {
         }
     }
 
-    /// Returns the resources of which any one will do.
+    /// Returns the alternative resources. Locking any one of them is enough.
     pub(crate) fn choices(&self) -> Vec<Resource> {
         match self {
             Self::Exclusive(names) | Self::Shared(names) => vec![Resource::from(&names[..])],

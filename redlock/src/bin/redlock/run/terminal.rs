@@ -21,10 +21,10 @@ pub(crate) struct Terminal {
 /// What to do about a command that has stopped.
 pub(crate) enum StopReaction {
     Nothing,
-    /// It has the terminal now.
+    /// Continue the command, because it now has the terminal.
     Continue,
-    /// Ctrl-Z has reached only the command. The shell watches the process group of `redlock`, and
-    /// must see it stop.
+    /// Stop our own process group too. Ctrl-Z reached only the command, but the shell watches the
+    /// process group of `redlock`, and must see that group stop.
     StopOwnGroup,
 }
 
@@ -46,7 +46,7 @@ impl Terminal {
         self.foreground() == Some(self.group)
     }
 
-    /// Acts on `signal`, which has stopped the command.
+    /// Handles the command being stopped by `signal`, lending it the terminal if it needs it.
     pub(crate) fn handle_stop(&mut self, command: Pid, signal: Signal) -> StopReaction {
         // Do nothing unless there is a terminal and the command leads its own process group. In the
         // group of `redlock`, both processes get the terminal's signals anyway.
@@ -71,7 +71,8 @@ impl Terminal {
         StopReaction::Nothing
     }
 
-    /// Takes the terminal back from the command. False if the command does not have it from us.
+    /// Takes the terminal back from the command. Returns false if we did not lend it to the
+    /// command, or the command no longer has it.
     pub(crate) fn take_back(&mut self, command: Pid) -> bool {
         std::mem::take(&mut self.is_lent)
             && self.foreground() == Some(command)
@@ -83,7 +84,8 @@ impl Terminal {
         Some(Pid::from_raw(group.as_raw_nonzero().get()))
     }
 
-    /// This works from the background too, because SIGTTOU is blocked or ignored.
+    /// Makes `group` the terminal's foreground process group. This works from the background too,
+    /// because SIGTTOU is blocked or ignored.
     fn set_foreground(&self, group: Pid) -> bool {
         let group = rustix::process::Pid::from_raw(group.as_raw());
         let target = self.device.as_ref().zip(group);

@@ -1,8 +1,8 @@
 //! The watchdog: a second process of this program, which starts the job and ends it.
 //!
-//! `redlock` cannot act when it is killed or stopped, so it gives the watchdog a deadline, and
-//! moves it with each beat. The watchdog stops the job while `redlock` is stopped. It kills the job
-//! at the deadline, and when the link closes.
+//! `redlock` can do nothing once it is killed or stopped, so it gives the watchdog a deadline, and
+//! extends it with each heartbeat. While `redlock` is stopped, the watchdog stops the job too. It
+//! kills the job when the deadline passes, or when the link to `redlock` closes.
 
 mod handle;
 mod link;
@@ -27,17 +27,19 @@ use crate::run::process_tree::{ChildEvent, ProcessTree, Reach};
 use crate::run::signals::Signals;
 use crate::run::terminal::Terminal;
 
-/// The first argument of a watchdog. The job's standard input follows.
+/// The first argument of a watchdog process. The second is the file descriptor of the job's
+/// standard input.
 pub(crate) const WATCHDOG_FLAG: &str = "--internal-watchdog";
-/// Longest pause between two orders of a `redlock` that runs.
+/// The longest time between two messages from `redlock` while it is running.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
-/// After this long without a beat, `redlock` may be stopped.
+/// If no heartbeat arrives for this long, `redlock` may have been stopped.
 pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(100);
-/// How long a job may handle Ctrl-Z before it is stopped. An editor restores the terminal first.
+/// How long a job gets to handle Ctrl-Z before we force it to stop. An editor, for example,
+/// restores the terminal first.
 const SUSPEND_TIMEOUT: Duration = Duration::from_millis(250);
-/// How often to check a job about which the system sends no signal.
+/// How often to scan the job for changes that the system does not signal to us.
 const JOB_SCAN_INTERVAL: Duration = Duration::from_millis(500);
-/// How often to check a job that is about to stop.
+/// How often to check whether a job that is being suspended has stopped.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
@@ -146,7 +148,7 @@ struct JobWatcher {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum JobState {
     Running,
-    /// Stopped, because `redlock` is.
+    /// The job is stopped, because `redlock` is stopped.
     Frozen,
     Killed,
     Gone,
@@ -241,7 +243,8 @@ impl JobWatcher {
         self.processes.freeze();
     }
 
-    /// Kills the job at the deadline, and keeps it stopped while `redlock` is.
+    /// Kills the job if the deadline has passed, and keeps the job stopped while `redlock` is
+    /// stopped.
     async fn kill_or_freeze_if_due(&mut self) {
         let now = Moment::now();
         if self.state == JobState::Killed {

@@ -12,7 +12,7 @@ pub(crate) enum ChildEvent {
     Stopped(i32),
 }
 
-/// The news about the children of this process.
+/// The children that have exited or stopped since the last check, and whether any children remain.
 pub(crate) struct ReapedChildren {
     pub(crate) changes: Vec<(Pid, ChildEvent)>,
     pub(crate) any_left: bool,
@@ -40,7 +40,8 @@ pub(crate) fn reap_children() -> ReapedChildren {
     ReapedChildren { changes, any_left }
 }
 
-/// Makes orphaned descendants the children of this process. False if the system cannot.
+/// Makes this process the parent of its orphaned descendants. Returns false if the system does not
+/// support that.
 pub(super) fn adopt_orphans() -> bool {
     #[cfg(target_os = "linux")]
     return nix::sys::prctl::set_child_subreaper(true).is_ok();

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use nix::unistd::{Pid, getpid};
 
-/// The name of a watchdog in the list of processes.
+/// The process name that a watchdog shows in the process list.
 pub(crate) const WATCHDOG_NAME: &CStr = c"lock-watchdog";
 
 /// A process of the system.
@@ -26,7 +26,7 @@ pub(super) enum ProcessState {
     Dead,
 }
 
-/// Where the list comes from.
+/// Where the process list comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProcessSource {
     Proc,
@@ -34,7 +34,7 @@ pub(super) enum ProcessSource {
 }
 
 impl ProcessSource {
-    /// Returns the source that works here.
+    /// Returns the source that works on this system, if any.
     pub(super) fn detect() -> Option<Self> {
         // Use `/proc` only if it shows our own pid. A `/proc` from another PID namespace lists
         // other processes under the same numbers.

@@ -7,7 +7,8 @@ pub(super) use self::linux::Inbox;
 #[cfg(not(target_os = "linux"))]
 pub(super) use self::portable::Inbox;
 
-/// What a terminal sends to a whole process group. Its SIGHUP may go to one process alone.
+/// The signals that a terminal sends to a whole process group. SIGHUP is not listed, because the
+/// terminal may send it to just one process.
 const TERMINAL_SIGNALS: [Signal; 5] = [
     Signal::SIGINT,
     Signal::SIGQUIT,
@@ -16,7 +17,7 @@ const TERMINAL_SIGNALS: [Signal; 5] = [
     Signal::SIGTTOU,
 ];
 
-/// `signalfd` tells who has sent a signal.
+/// Reads signals with `signalfd`, which reports who sent each one.
 #[cfg(target_os = "linux")]
 mod linux {
     use std::io;
@@ -32,7 +33,8 @@ mod linux {
 
     pub(in crate::run::signals) struct Inbox {
         file: SignalFd,
-        /// The same file. Safe Rust can register it with tokio only as a socket or a pipe.
+        /// A duplicate of `file`, for waiting until it is readable. Safe Rust can register it with
+        /// tokio only as a socket or a pipe.
         readiness: UnixStream,
     }
 
@@ -72,7 +74,8 @@ mod linux {
     }
 }
 
-/// `sigwait` does not tell the sender. In the foreground, the terminal is the likely one.
+/// Reads signals with `sigwait`, which does not report the sender. While we are in the foreground,
+/// we assume that it was the terminal.
 #[cfg(any(test, not(target_os = "linux")))]
 #[cfg_attr(target_os = "linux", expect(dead_code, reason = "only compiled here"))]
 mod portable {

@@ -1,4 +1,5 @@
-//! The signals that a job has got, and those that `--signal command` keeps for later. No I/O.
+//! Tracks which signals were forwarded to a job, and which ones `--signal command` holds back for
+//! later. This module does no I/O.
 
 use nix::sys::signal::Signal;
 
@@ -10,7 +11,7 @@ use crate::status::Exit;
 pub(super) struct SignalForwarding {
     recipients: Recipients,
     forwarded: Vec<Signal>,
-    /// What the command's descendants get once the command is gone.
+    /// The signals to send to the command's descendants once the command has exited.
     withheld: Vec<(Signal, Reach)>,
 }
 
@@ -23,7 +24,7 @@ impl SignalForwarding {
         }
     }
 
-    /// Notes a signal that is meant for `reach`. Returns the processes that get it now.
+    /// Records a signal that is meant for `reach`, and returns which processes should get it now.
     pub(super) fn route(&mut self, signal: Signal, reach: Reach) -> Reach {
         if !self.has_forwarded(signal) {
             self.forwarded.push(signal);
@@ -40,7 +41,8 @@ impl SignalForwarding {
         }
     }
 
-    /// Notes the end of the command. Returns the signals that the rest of the job gets now.
+    /// Records that the command has exited, and returns the signals to send to the rest of the job
+    /// now.
     pub(super) fn on_command_ended(&mut self, exit: Exit) -> Vec<(Signal, Reach)> {
         self.recipients = Recipients::All;
         let ends_the_job = |(signal, _): &(Signal, Reach)| {
@@ -53,7 +55,8 @@ impl SignalForwarding {
         self.forwarded.contains(&signal)
     }
 
-    /// Whether no signal had a part in the end of the command. Its background processes then go on.
+    /// Whether the command exited on its own, without a signal being involved. If so, its
+    /// background processes keep running.
     pub(super) fn ended_by_itself(&self, exit: Exit) -> bool {
         let is_custom = |signal: &Signal| SignalIntent::of(*signal) == SignalIntent::Custom;
         match exit {
@@ -66,8 +69,8 @@ impl SignalForwarding {
         }
     }
 
-    /// Returns how `redlock` ends. It dies of a signal that it got and that ended the command,
-    /// because a calling shell goes on after Ctrl-C otherwise.
+    /// Returns how `redlock` itself should exit. If a signal that it forwarded killed the command,
+    /// it dies from the same signal, because a calling shell would otherwise carry on after Ctrl-C.
     pub(super) fn own_exit(&self, exit: Exit) -> Exit {
         let has_ended_it = |signal: &Signal| exit == Exit::Signal(*signal as i32);
         if self.forwarded.iter().any(has_ended_it) {

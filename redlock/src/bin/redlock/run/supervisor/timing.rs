@@ -6,18 +6,20 @@ use crate::options::{Run, suggest_ttl_flags};
 use crate::output::format_seconds;
 use crate::run::watchdog::HEARTBEAT_INTERVAL;
 
-/// The grace period without `--grace`.
+/// The default of `--grace`.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(3);
-/// How long it may take to find and kill the processes of a job.
+/// The time reserved for finding and killing a job's processes.
 const KILL_MARGIN: Duration = Duration::from_millis(50);
 
-/// The times of a run. SIGKILL comes `grace` after SIGTERM, or at the end of the validity if that
-/// is sooner. Only a sudden loss leaves the whole grace period to a job without a lock.
+/// The time limits of a job. SIGKILL follows `grace` after SIGTERM, or when the lease's validity
+/// runs out if that is sooner. Only after a sudden loss does a job get the whole grace period
+/// without holding the lock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JobTiming {
     pub(super) ttl: Duration,
     pub(super) grace: Duration,
-    /// When the job gets SIGTERM. This is no limit of the lease, which must outlast the job.
+    /// How long the job may run before it gets SIGTERM. This does not limit the lease, which must
+    /// outlast the job.
     pub(super) max_hold: Option<Duration>,
 }
 
@@ -43,20 +45,23 @@ impl JobTiming {
         })
     }
 
-    /// Returns the validity at which the job gets SIGTERM. Renewals keep it above half of the ttl.
+    /// Returns the remaining validity at which the job gets SIGTERM. As long as renewals succeed,
+    /// the validity stays above half the ttl.
     pub(super) fn sigterm_lead_time(self) -> Duration {
         self.grace
             .saturating_add(self.kill_margin())
             .min(self.ttl / 2)
     }
 
-    /// Returns how much of `validity` the job may use, so that it is dead at the end.
+    /// Returns how much of `validity` the job may use, leaving enough time to kill it before the
+    /// lease expires.
     pub(super) fn usable_validity(self, validity: Duration) -> Duration {
         validity.saturating_sub(self.kill_margin())
     }
 
-    /// Returns how long processes may outlive a command that a signal has ended, until they get
-    /// SIGTERM. Most are ending of the same signal, which `--grace 0` must not cut short.
+    /// Returns how long the remaining processes may run after a signal has killed the command,
+    /// before they get SIGTERM. Most of them are already exiting because of the same signal, and
+    /// `--grace 0` must not cut that short.
     pub(super) fn linger_time(self) -> Duration {
         self.grace.max(DEFAULT_GRACE_PERIOD)
     }

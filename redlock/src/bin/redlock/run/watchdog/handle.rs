@@ -1,4 +1,4 @@
-//! The watchdog, as `redlock` sees it.
+//! The handle through which `redlock` controls its watchdog.
 
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -19,20 +19,20 @@ use crate::output::FatalError;
 use crate::run::child;
 use crate::run::process_tree::{self, ProcessTree, Reach, WATCHDOG_NAME};
 
-/// A running watchdog. It kills the job if this is dropped.
+/// A handle to a running watchdog. If the handle is dropped, the watchdog kills the job.
 pub(crate) struct Watchdog {
     process: std::process::Child,
     link: Link<Order, Report>,
     children: unix::Signal,
     program: OsString,
     command: Option<Pid>,
-    /// The job, for the case that the watchdog dies.
+    /// The job's processes, so that we can kill them ourselves if the watchdog dies.
     processes: ProcessTree,
     has_died: bool,
 }
 
 impl Watchdog {
-    /// Starts a watchdog. It starts the command when it gets its first deadline.
+    /// Starts a watchdog, which starts the command when it receives its first deadline.
     pub(crate) async fn start(
         command: &[OsString],
         environment: &[(&str, Option<String>)],
@@ -71,13 +71,13 @@ impl Watchdog {
         })
     }
 
-    /// Returns the process of the command, once it has started.
+    /// Returns the command's pid, once it has started.
     pub(crate) fn command(&self) -> Option<Pid> {
         self.command
     }
 
-    /// Whether the command may have run. A watchdog that has died may have started it without a
-    /// report.
+    /// Whether the command may have run. If the watchdog died, it may have started the command
+    /// without reporting it.
     pub(crate) fn may_have_started(&self) -> bool {
         self.command.is_some() || self.has_died
     }
@@ -127,8 +127,8 @@ impl Watchdog {
         }
     }
 
-    /// Ends the watchdog, and leaves the job's background processes alone. If the watchdog has
-    /// died, kills the job in its place.
+    /// Tells the watchdog to exit, leaving the job's background processes alone. If the watchdog
+    /// has died, this kills the job on its behalf.
     pub(crate) async fn shut_down(&mut self) {
         if self.has_died {
             return self.processes.kill_and_wait().await;
@@ -137,8 +137,8 @@ impl Watchdog {
         let _ = self.process.wait();
     }
 
-    /// Continues a watchdog that was stopped. Reaps the orphans that the first process of a
-    /// container inherits.
+    /// Continues the watchdog if it was stopped. Also reaps the orphans that we inherit when
+    /// running as the first process of a container.
     fn handle_sigchld(&mut self) {
         for (child, change) in process_tree::reap_children().changes {
             if matches!(change, process_tree::ChildEvent::Stopped(_))
@@ -150,7 +150,7 @@ impl Watchdog {
     }
 }
 
-/// Returns the file of this program.
+/// Returns the path of this program's executable.
 fn current_program_path() -> PathBuf {
     // Prefer `/proc/self/exe`, because it still leads to this program after an upgrade has replaced
     // the file.

@@ -14,28 +14,28 @@ use tokio::net::UnixStream;
 use crate::run::process_tree::Reach;
 use crate::status::Exit;
 
-/// What `redlock` tells the watchdog. Signals are numbers.
+/// A message from `redlock` to the watchdog. Signals are sent as their numbers.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Order {
-    /// The first order: this is the command. As an argument of the watchdog, it would make
-    /// `pkill -f COMMAND` hit `redlock` and the watchdog together.
+    /// The first message, which carries the command. If the command were in the watchdog's
+    /// arguments instead, `pkill -f COMMAND` would kill both `redlock` and the watchdog.
     Prepare(Vec<OsString>),
-    /// Kill the job at this moment, and let it run until then. The first such order starts it.
+    /// Let the job run until this moment, and then kill it. The first such message starts the job.
     KillAt(Moment),
     /// Send a signal to the job.
     Signal(i32, Reach),
-    /// Send a signal that stops, and then stop what still runs.
+    /// Send a stop signal to the job, and then force any process that is still running to stop.
     Suspend(i32, Reach),
     /// Exit, and leave the job's background processes alone.
     Leave,
 }
 
-/// What the watchdog tells `redlock`.
+/// A message from the watchdog to `redlock`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum Report {
-    /// The command runs.
+    /// The command has started.
     Started { command: i32, has_own_group: bool },
-    /// The command cannot be started, with this `errno`.
+    /// Starting the command failed with this `errno`.
     Refused(i32),
     /// This signal has stopped the command.
     Stopped(i32),
@@ -43,9 +43,10 @@ pub(crate) enum Report {
     Suspended,
     /// The command has ended.
     Ended(Exit),
-    /// The watchdog may not signal this process of the job.
+    /// The watchdog lacks permission to signal the job's process with this pid.
     Forbidden(i32),
-    /// The deadline has come. SIGKILL has missed the process `forbidden`.
+    /// The deadline has passed, and the watchdog is killing the job. `forbidden` is a process that
+    /// it lacks permission to kill.
     Killing { forbidden: Option<i32> },
     /// No process of the job is left.
     Gone,
@@ -91,7 +92,8 @@ impl<Sent: Serialize, Received: DeserializeOwned> Link<Sent, Received> {
         })
     }
 
-    /// Sends a message. If the other process is gone, [`receive`](Self::receive) says so.
+    /// Sends a message. Errors are ignored, because [`receive`](Self::receive) reports it if the
+    /// other process is gone.
     pub(super) async fn send(&mut self, message: &Sent) {
         if let Ok(line) = serde_json::to_string(message) {
             let socket = self.lines.get_mut();

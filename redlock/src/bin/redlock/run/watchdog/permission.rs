@@ -10,10 +10,12 @@ use crate::run::process_tree::ProcessTree;
 
 const MIN_PERMISSION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// A check reads all processes of the host, so the pause is this many times as long as the check.
+/// A check scans every process on the host, so the interval between checks is this many times as
+/// long as the last check took.
 const PERMISSION_CHECK_INTERVAL_FACTOR: u32 = 200;
 
-/// Checks a job again and again, until it has found one such process.
+/// Periodically looks for a process of the job that the watchdog may not signal, such as one
+/// started by `sudo`. Stops once it has found one.
 pub(super) struct PermissionCheck {
     due: Option<Moment>,
 }
@@ -24,7 +26,7 @@ impl PermissionCheck {
         Self { due }
     }
 
-    /// Returns such a process, if a check is due and finds one.
+    /// Runs a check if one is due, and returns the process that it found, if any.
     pub(super) fn run_if_due(&mut self, processes: &mut ProcessTree, now: Moment) -> Option<Pid> {
         self.due.take_if(|due| *due <= now)?;
         let found = processes.forbidden_process();

@@ -8,8 +8,8 @@ use comfy_table::{CellAlignment, Table};
 
 use super::buyer::MAX_UNITS_PER_CUSTOMER;
 use super::item::Item;
+use super::screen::wrap;
 use super::tally::{Figures, Tally};
-use super::wrap::wrap;
 use crate::domain::log::Audit;
 use crate::instance::Instance;
 use crate::inventory::Inventory;

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::arguments::Demo;
+use super::Demo;
 use super::buyer::MAX_UNITS_PER_CUSTOMER;
 use super::crashes::Crashes;
 use super::instances::{INSTANCE_COUNT, Instances, State};

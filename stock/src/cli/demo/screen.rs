@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::wrap::{TERMINAL_WIDTH, wrap};
+/// The width of a standard terminal, in columns.
+pub(super) const TERMINAL_WIDTH: usize = 80;
 
 /// The escape sequence that erases the status line.
 const ERASE_LINE: &str = "\r\x1b[2K";
@@ -126,4 +127,33 @@ fn open_in_browser(url: &str) -> std::io::Result<()> {
         .stderr(Stdio::null())
         .spawn()
         .map(drop)
+}
+
+/// Splits a text between words into lines of at most `width` characters, because a terminal would
+/// break it anywhere. A longer word, such as a URL, stays whole on its own line.
+pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
+                line.push(' ');
+                line.push_str(word);
+            }
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap;
+
+    #[test]
+    fn text_wrapping_fills_lines_without_breaking_words() {
+        assert_eq!(wrap("one two three", 13), ["one two three"]);
+        assert_eq!(wrap("one two three", 12), ["one two", "three"]);
+        assert_eq!(wrap("größe zwei", 10), ["größe zwei"]);
+        assert_eq!(wrap("at http://host a b", 5), ["at", "http://host", "a b"]);
+    }
 }

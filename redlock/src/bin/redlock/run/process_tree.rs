@@ -5,7 +5,6 @@
 //! recognises orphans by their process group, or from an earlier scan. With neither, it treats the
 //! command's process group as the job.
 
-mod children;
 mod table;
 
 use std::collections::BTreeSet;
@@ -14,13 +13,13 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid, getpgrp, getpid, getppid, getsid};
+use rustix::process::{WaitOptions, wait};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use self::children::adopt_orphans;
-pub(crate) use self::children::{ChildEvent, reap_children};
 pub(crate) use self::table::WATCHDOG_NAME;
 use self::table::{Process, ProcessSource, ProcessState};
+use crate::status::Exit;
 
 /// How long to wait for processes to exit after SIGKILL. One that survives longer is stuck in the
 /// kernel, or belongs to another user.
@@ -44,6 +43,19 @@ pub(crate) enum Reach {
     /// Only the command, and only if it is outside the caller's process group, so that a signal
     /// from the terminal did not reach it.
     CommandOutsideCallersGroup,
+}
+
+/// What has happened to a child process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ChildEvent {
+    Ended(Exit),
+    Stopped(i32),
+}
+
+/// The children that have exited or stopped since the last check, and whether any children remain.
+pub(crate) struct ReapedChildren {
+    pub(crate) changes: Vec<(Pid, ChildEvent)>,
+    pub(crate) any_left: bool,
 }
 
 /// The command and its descendants.
@@ -303,6 +315,37 @@ impl ProcessTree {
             && Some(process.parent) != caller
             && getsid(Some(process.parent)) != getsid(None)
     }
+}
+
+/// Reaps the children that have ended, and finds those that have stopped.
+pub(crate) fn reap_children() -> ReapedChildren {
+    let mut changes = Vec::new();
+    let any_left = loop {
+        let (child, status) = match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
+            Ok(Some(changed)) => changed,
+            Ok(None) => break true,
+            Err(error) => break error != rustix::io::Errno::CHILD,
+        };
+        let change = match (status.stopping_signal(), status.terminating_signal()) {
+            (Some(signal), _) => ChildEvent::Stopped(signal),
+            (None, Some(signal)) => ChildEvent::Ended(Exit::Signal(signal)),
+            (None, None) => {
+                let code = status.exit_status().and_then(|code| code.try_into().ok());
+                ChildEvent::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
+            }
+        };
+        changes.push((Pid::from_raw(child.as_raw_nonzero().get()), change));
+    };
+    ReapedChildren { changes, any_left }
+}
+
+/// Makes this process the parent of its orphaned descendants. Returns false if the system does not
+/// support that.
+fn adopt_orphans() -> bool {
+    #[cfg(target_os = "linux")]
+    return nix::sys::prctl::set_child_subreaper(true).is_ok();
+    #[cfg(not(target_os = "linux"))]
+    false
 }
 
 /// Returns the `members` to which a nested `redlock run` forwards `signal`. We skip them, because

@@ -6,7 +6,6 @@
 
 mod handle;
 mod link;
-mod permission;
 
 use std::ffi::OsString;
 use std::io;
@@ -15,13 +14,13 @@ use std::time::Duration;
 
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{Pid, getpgrp, getppid, setpgid};
+use rustix::process::geteuid;
 use tokio::signal::unix::{self, SignalKind};
 use tokio::time::sleep;
 
 pub(crate) use self::handle::Watchdog;
 use self::link::Link;
 pub(crate) use self::link::{Moment, Order, Report};
-use self::permission::PermissionCheck;
 use crate::run::child;
 use crate::run::process_tree::{ChildEvent, ProcessTree, Reach};
 use crate::run::signals::Signals;
@@ -41,6 +40,11 @@ const SUSPEND_TIMEOUT: Duration = Duration::from_millis(250);
 const JOB_SCAN_INTERVAL: Duration = Duration::from_millis(500);
 /// How often to check whether a job that is being suspended has stopped.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
+const MIN_PERMISSION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// A check scans every process on the host, so the interval between checks is this many times as
+/// long as the last check took.
+const PERMISSION_CHECK_INTERVAL_FACTOR: u32 = 200;
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
 pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
@@ -293,5 +297,30 @@ impl JobWatcher {
                 self.link.send(&report).await;
             }
         }
+    }
+}
+
+/// Periodically looks for a process of the job that the watchdog may not signal, such as one
+/// started by `sudo`. Stops once it has found one.
+struct PermissionCheck {
+    due: Option<Moment>,
+}
+
+impl PermissionCheck {
+    fn new(now: Moment) -> Self {
+        let due = (!geteuid().is_root()).then(|| now.after(MIN_PERMISSION_CHECK_INTERVAL));
+        Self { due }
+    }
+
+    /// Runs a check if one is due, and returns the process that it found, if any.
+    fn run_if_due(&mut self, processes: &mut ProcessTree, now: Moment) -> Option<Pid> {
+        self.due.take_if(|due| *due <= now)?;
+        let found = processes.forbidden_process();
+        let interval = Moment::now()
+            .since(now)
+            .saturating_mul(PERMISSION_CHECK_INTERVAL_FACTOR);
+        let interval = interval.clamp(MIN_PERMISSION_CHECK_INTERVAL, MAX_PERMISSION_CHECK_INTERVAL);
+        self.due = found.is_none().then(|| now.after(interval));
+        found
     }
 }

@@ -2,8 +2,10 @@
 //!
 //! The lease is short, so other clients soon notice a dead process. Renewals keep the lease alive
 //! for as long as the job runs. If the lock is lost, the job is cancelled at its next await, so it
-//! never runs at the same time as the next holder's job. Run it with `cargo run -p examples
-//! --example long_job`. Set `REDLOCK_NODES` to use your own nodes.
+//! never runs at the same time as the next holder's job.
+//!
+//! Run it with `cargo run -p examples --example long_job`. Set `REDLOCK_NODES` to use your own
+//! nodes.
 
 mod nodes;
 

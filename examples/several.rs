@@ -1,8 +1,10 @@
 //! Several resources under one lock, all or nothing.
 //!
 //! If an order for two items held one while waiting for the other, two orders could deadlock. With
-//! one lock on both, the order of the names makes no difference. Run it with `cargo run -p examples
-//! --example several`. Set `REDLOCK_NODES` to use your own nodes.
+//! one lock on both, the order of the names makes no difference.
+//!
+//! Run it with `cargo run -p examples --example several`. Set `REDLOCK_NODES` to use your own
+//! nodes.
 
 mod nodes;
 

@@ -17,8 +17,8 @@ use crate::status::{
 };
 
 /// The hint to show when the command looks like shell code, or like `flock`'s `-c` option.
-pub(crate) const NO_SHELL_HINT: &str = "`redlock run` does not use a shell. To run a line of shell code, \
-    write `redlock run NAME -- sh -c 'first && second'`";
+pub(crate) const NO_SHELL_HINT: &str = "`redlock run` does not use a shell. To run a line \
+    of shell code, write `redlock run NAME -- sh -c 'first && second'`";
 
 /// The flag that turns the restart guard off.
 pub(crate) const RESTART_GUARD_OFF_FLAG: &str = "--restart-guard off";
@@ -197,9 +197,10 @@ impl FatalError {
     pub(crate) fn never_expires(resource: &str) -> Self {
         Self::contended(format!(
             "the key of `{resource}` never expires. If it is another library's lock, wait until \
-             it is released, because a key prefix or a forced release would break mutual exclusion. \
-             If it is data, use --key-prefix to separate locks from data. If it is a forgotten \
-             lock, delete it with `redlock release --force --include-data`"
+             it is released, because a key prefix or a forced release would break mutual \
+             exclusion. If it is data, use --key-prefix to separate locks from data. If it \
+             is a forgotten lock, delete it with \
+             `redlock release --force --include-data`"
         ))
         .with_detail("never_expires", json!(true))
     }

@@ -9,8 +9,8 @@ use crate::output::{self, FatalError, Output};
 use crate::settings::NodeUrls;
 use crate::status::OK;
 
-const RESTRICTED_NAMES_MESSAGE: &str = "names outside the Redis user's key patterns cannot be locked; \
-    choose a --key-prefix that the user may access";
+const RESTRICTED_NAMES_MESSAGE: &str = "names outside the Redis user's key patterns cannot \
+    be locked; choose a --key-prefix that the user may access";
 
 pub(crate) async fn preflight(
     options: &options::Preflight,

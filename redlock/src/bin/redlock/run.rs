@@ -163,7 +163,8 @@ async fn lock_and_run(
     if was_held && result.is_ok() && !redlock.are_releases_confirmed() {
         let max_remaining = output::format_seconds(options.ttl.max(options.at_least));
         output.warn(&format!(
-            "no quorum of nodes confirmed the release; the lock expires in {max_remaining} at the latest"
+            "no quorum of nodes confirmed the release; the lock expires in {max_remaining} at \
+             the latest"
         ));
     }
     warn_of_duplicate_servers(&redlock, output);

@@ -156,8 +156,8 @@ impl fmt::Display for LockSummary {
                 total_nodes,
             } => write!(
                 f,
-                "unknown: {responded} of {total_nodes} nodes responded, which is not enough to tell who \
-                 has a quorum"
+                "unknown: {responded} of {total_nodes} nodes responded, which is not enough to \
+                 tell who has a quorum"
             ),
         }
     }

@@ -26,8 +26,8 @@ pub(crate) fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Er
         // Printing the help would exit with 0, and cron would not report that the job never ran.
         ErrorKind::DisplayHelp => {
             let message = format!(
-                "`-h` or `--help` seems to be meant for your program, so nothing was run; {SEPARATOR_HINT}. \
-                 For help, try `redlock run --help`\n"
+                "`-h` or `--help` seems to be meant for your program, so nothing was run; \
+                 {SEPARATOR_HINT}. For help, try `redlock run --help`\n"
             );
             return clap::Error::raw(ErrorKind::UnknownArgument, message);
         }

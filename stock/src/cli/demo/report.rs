@@ -128,8 +128,8 @@ impl Report {
                 "With protection, nothing was sold.".to_owned()
             }
             None => format!(
-                "With protection, nothing was oversold, and no customer got more than {MAX_UNITS_PER_CUSTOMER} \
-                 units. The database agrees."
+                "With protection, nothing was oversold, and no customer got more than \
+                 {MAX_UNITS_PER_CUSTOMER} units. The database agrees."
             ),
         }
     }

@@ -96,7 +96,8 @@ impl Scenario<'_> {
 
     async fn sell_unprotected(&self, item: Item) -> anyhow::Result<ItemResult> {
         let text = format!(
-            "First unprotected: {INSTANCE_COUNT} instances read the stock, sell, and overwrite each other's changes."
+            "First unprotected: {INSTANCE_COUNT} instances read the stock, sell, and overwrite \
+             each other's changes."
         );
         self.screen.print_event(&text);
         let inventory = self.service.inventory();
@@ -166,7 +167,8 @@ impl Scenario<'_> {
         let nodes = instance.locks().redlock.votes().nodes();
         let strategy = match instance.kind() {
             RepositoryKind::Redlock => format!(
-                "A lock on {nodes} nodes elects one writer, which commits the orders of all {INSTANCE_COUNT} instances together."
+                "A lock on {nodes} nodes elects one writer, which commits the orders of all \
+                 {INSTANCE_COUNT} instances together."
             ),
             RepositoryKind::RowLock => {
                 format!("{INSTANCE_COUNT} instances take turns under row locks.")
@@ -176,8 +178,8 @@ impl Scenario<'_> {
             }
         };
         format!(
-            "Now protected: each transaction checks the stock and the limit of {MAX_UNITS_PER_CUSTOMER} per \
-             customer. {strategy}"
+            "Now protected: each transaction checks the stock and the limit of \
+             {MAX_UNITS_PER_CUSTOMER} per customer. {strategy}"
         )
     }
 

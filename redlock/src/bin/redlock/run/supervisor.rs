@@ -80,7 +80,8 @@ impl fmt::Display for Survivors {
             Self::Forbidden(pid) => {
                 write!(
                     f,
-                    "process {pid} cannot be signalled, and keeps running without the lock; {SUDO_HINT}"
+                    "process {pid} cannot be signalled, and keeps running without the lock; \
+                     {SUDO_HINT}"
                 )
             }
         }
@@ -338,7 +339,8 @@ impl<'a> Supervisor<'a> {
         match report {
             Report::Ended(exit) => self.on_command_ended(exit).await,
             Report::Forbidden(pid) => self.output.warn(&format!(
-                "process {pid} of the command cannot be signalled, so it would outlive a lost lock; {SUDO_HINT}"
+                "process {pid} of the command cannot be signalled, so it would outlive a lost \
+                 lock; {SUDO_HINT}"
             )),
             Report::Killing { forbidden } => {
                 self.survivors = forbidden.map_or(Survivors::Killed, Survivors::Forbidden);
@@ -349,7 +351,10 @@ impl<'a> Supervisor<'a> {
                 });
             }
             Report::Gone => self.is_gone = true,
-            Report::Started { .. } | Report::Refused(_) | Report::Stopped(_) | Report::Suspended => {}
+            Report::Started { .. }
+            | Report::Refused(_)
+            | Report::Stopped(_)
+            | Report::Suspended => {}
         }
     }
 

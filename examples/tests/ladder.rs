@@ -37,13 +37,13 @@ async fn each_flawed_lock_in_the_ladder_example_always_fails_and_its_fix_never_d
             row.seen
         );
         assert!(
-            row.seen_then.of >= 5 && row.seen_then.times == 0,
+            row.seen_after_fix.of >= 5 && row.seen_after_fix.times == 0,
             "{}: {}",
             row.fixed_by,
-            row.seen_then
+            row.seen_after_fix
         );
     }
-    assert!(ladder.is_as_told());
+    assert!(ladder.is_as_expected());
 
     for row in &ladder.rows {
         let text = row.to_string();

@@ -47,7 +47,7 @@ async fn the_multi_resource_example_locks_all_or_none_in_any_order() {
     let shown = several::lesson().await.unwrap();
     assert_eq!(
         shown,
-        several::Shown {
+        several::LessonResult {
             orders: 20,
             other_is_free: true
         }
@@ -56,7 +56,7 @@ async fn the_multi_resource_example_locks_all_or_none_in_any_order() {
 
 #[tokio::test]
 async fn the_fenced_write_example_rejects_the_write_of_a_stale_lock_holder() {
-    let expected = fenced_write::Shown {
+    let expected = fenced_write::LessonResult {
         newer: true,
         older: false,
         price: 110,

@@ -1,7 +1,7 @@
 //! The protocol's decision logic. It does no I/O, and takes the time as an argument.
 //!
 //! The model checker calls the functions that are public here, so it checks the code that runs in
-//! production.
+//! production. The command shares the public defaults.
 
 pub(crate) mod fencing;
 pub(crate) mod handover;
@@ -12,4 +12,5 @@ pub(crate) mod resource;
 pub(crate) mod restart;
 
 pub use fencing::{Settlement, granted, raised};
+pub use limits::{CONNECT_GRACE_PERIOD, DEFAULT_REMEMBER_TOKENS, DEFAULT_TTL};
 pub use quorum::{Outcome, Tally, quorum};

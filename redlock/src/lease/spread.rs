@@ -12,8 +12,8 @@ use tokio::time::sleep;
 
 use super::Lease;
 use crate::node::{KeyState, Reply, Request};
+use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::round::WaitUntil;
-use crate::round::nodes::CONNECT_GRACE_PERIOD;
 
 /// How often to check whether another client has left a node.
 const RIVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);

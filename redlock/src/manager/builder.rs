@@ -9,7 +9,7 @@ use crate::manager::Redlock;
 #[cfg(feature = "redis")]
 use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
-use crate::protocol::limits::Limits;
+use crate::protocol::limits::{DEFAULT_TTL, Limits};
 use crate::protocol::resource::{
     MAX_NAME_BYTES, default_owner, format_owner_if_invalid, reserved_key_error, shorten,
 };
@@ -64,12 +64,11 @@ pub struct Builder {
 impl Redlock {
     /// Returns a builder with the default settings.
     pub fn builder() -> Builder {
-        let ttl = Duration::from_secs(10);
         Builder {
             nodes: Vec::new(),
             limits: Limits {
-                ttl,
-                max_ttl: ttl,
+                ttl: DEFAULT_TTL,
+                max_ttl: DEFAULT_TTL,
                 node_timeout: Duration::from_millis(50),
                 longest_node_timeout: Duration::from_secs(1),
                 drift_factor: 0.01,

@@ -8,9 +8,10 @@ use super::Redlock;
 use crate::background::with_timers;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
+use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::protocol::quorum::{quorum, value_on_quorum};
 use crate::protocol::resource::{Resource, SHARED, holder_id, owner_of};
-use crate::round::nodes::{CONNECT_GRACE_PERIOD, Nodes};
+use crate::round::nodes::Nodes;
 use crate::round::{RoundSnapshot, WaitUntil};
 
 /// The state of a resource on every node.

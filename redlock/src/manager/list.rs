@@ -11,8 +11,9 @@ use super::Redlock;
 use super::lock_state::LockState;
 use crate::background::with_timers;
 use crate::error::{ListError, NodeFailure};
+use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::protocol::resource::{MAX_NAME_BYTES, shorten};
-use crate::round::nodes::{CONNECT_GRACE_PERIOD, Nodes};
+use crate::round::nodes::Nodes;
 
 /// How many locks to read at a time. The reads are sent in one call, which a node handles in less
 /// than a millisecond.

@@ -14,8 +14,8 @@ use crate::node::{
     LEAST_DOWN_AFTER, LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED,
     WHOLE_CLUSTER, WarningKind,
 };
+use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::round::WaitUntil;
-use crate::round::nodes::CONNECT_GRACE_PERIOD;
 
 const NO_RELEASE_NOTICES_WARNING: &str = "the node sends no notices when a lock is released, so \
     waiting clients have to poll; notices need RESP3 and the permissions \

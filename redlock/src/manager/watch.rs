@@ -16,8 +16,8 @@ use super::Redlock;
 use super::lock_state::LockState;
 use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
+use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::protocol::resource::Resource;
-use crate::round::nodes::CONNECT_GRACE_PERIOD;
 use crate::shared::Shared;
 
 /// The pause between two polls. With a node timeout of half a second, a change is noticed within a

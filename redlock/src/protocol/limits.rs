@@ -10,7 +10,13 @@ const MIN_DRIFT: Duration = Duration::from_millis(2);
 
 /// How long a fencing counter lives after its last use by default, on a node that keeps long
 /// counters. No lease may outlive its counter.
-pub(crate) const DEFAULT_REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
+pub const DEFAULT_REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The default of both `ttl` and `max_ttl`.
+pub const DEFAULT_TTL: Duration = Duration::from_secs(10);
+
+/// How much longer than the node timeout a request may take while its connection comes up.
+pub const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
 const MAX_HOLD_AT_LEAST: Duration = Duration::from_secs(7 * 24 * 60 * 60);

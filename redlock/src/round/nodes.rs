@@ -12,12 +12,10 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::node::{
     ConnectionState, Node, NodeStatus, Recipient as _, Request, Responder, Subscriber,
 };
-use crate::protocol::limits::Limits;
+use crate::protocol::limits::{CONNECT_GRACE_PERIOD, Limits};
 use crate::protocol::quorum::quorum;
 use crate::rng::Rng;
 
-/// How much longer a round may take while connections come up.
-pub(crate) const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// How often [`Nodes::flush_releases`] checks whether the nodes have responded to every release.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
 

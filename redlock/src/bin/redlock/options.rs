@@ -9,12 +9,10 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use redlock::RestartGuard;
+use redlock::protocol::DEFAULT_TTL;
 
 pub(crate) use self::values::{Wait, format_flag_time, parse_restart_guard, parse_time};
 use self::values::{parse_slots, parse_wait};
-
-/// The library's default.
-const MAX_TTL: Duration = Duration::from_secs(10);
 
 /// Fault-tolerant locks over independent Redis nodes, for shells and cron.
 #[derive(Debug, Parser)]
@@ -303,7 +301,7 @@ pub(crate) struct NodeOptions {
 impl NodeOptions {
     /// Returns `--max-ttl`, or its default.
     pub(crate) fn max_ttl_or_default(&self) -> Duration {
-        self.max_ttl.unwrap_or(MAX_TTL)
+        self.max_ttl.unwrap_or(DEFAULT_TTL)
     }
 }
 

@@ -14,6 +14,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use redlock::protocol::DEFAULT_REMEMBER_TOKENS;
 use redlock::{Guard, LockError, Redlock, ReleaseError};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
@@ -28,8 +29,6 @@ use crate::output::{self, FatalError, Output, stderr};
 use crate::settings::NodeUrls;
 use crate::status::{Exit, OK};
 
-/// The default of `--remember-tokens`.
-const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long to wait for releases after the command has exited. The limit keeps a node that is down
 /// from delaying our exit; its key expires after the ttl.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -70,7 +69,10 @@ fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
     let redlock = urls.build_manager(&options.nodes, |builder| {
         // Keep token counters for a long time. A job uses few names, so that costs little, and
         // other hosts may run an earlier version.
-        let remember = options.nodes.remember_tokens.unwrap_or(REMEMBER_TOKENS);
+        let remember = options
+            .nodes
+            .remember_tokens
+            .unwrap_or(DEFAULT_REMEMBER_TOKENS);
         let builder = builder.ttl(options.ttl).remember_tokens(remember);
         match &options.owner {
             Some(owner) => builder.owner(owner),

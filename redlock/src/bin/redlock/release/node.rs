@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use redis::{Cmd, Script};
 use redlock::node::NodeError;
+use redlock::protocol::CONNECT_GRACE_PERIOD;
 use redlock::{NodeInspection, NodeState, RedisNode};
 use serde_json::{Value, json};
 
@@ -15,8 +16,6 @@ use crate::output;
 use crate::summary::DataVisibility;
 
 const RELEASE_SCRIPT: &str = include_str!("../release.lua");
-/// How much longer than the node timeout a release may take, because it opens a connection.
-const CONNECTING: Duration = Duration::from_secs(2);
 
 /// The release on one node: what the inspection saw there, and the result of the deletion.
 pub(super) struct NodeRelease {
@@ -93,7 +92,9 @@ impl NodeRelease {
             return;
         };
         self.seen = seen.clone();
-        let limit = timeout.saturating_mul(2).saturating_add(CONNECTING);
+        let limit = timeout
+            .saturating_mul(2)
+            .saturating_add(CONNECT_GRACE_PERIOD);
         let reply = tokio::time::timeout(limit, self.run_script(key, value)).await;
         self.deletion = match reply {
             Ok(Ok(redis::Value::Int(1))) => DeletionResult::Released,

@@ -48,7 +48,7 @@ async fn main() -> anyhow::Result<()> {
 
 async fn pay(State(redlock): State<Redlock>, Path(id): Path<u64>) -> Result<String, ApiError> {
     let guard = redlock.try_lock(format!("order:{id}")).await?;
-    sleep(SECOND / 2).await; // stands for the payment, which checks `guard.fence()`
+    sleep(SECOND / 2).await; // in place of the payment, which would check `guard.fence()`
     guard.release().await?;
     Ok(format!("order {id} is paid"))
 }

@@ -265,7 +265,7 @@ pub(crate) struct NodeOptions {
     /// How long to wait for a node to respond. Connecting may take up to two seconds longer.
     #[arg(long, default_value = "500ms", value_parser = parse_time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
-    /// The longest lease that any client uses. All clients must agree, so prefer setting
+    /// The longest lease that any client uses. Give every client the same value, for example with
     /// REDLOCK_MAX_TTL [default: 10s].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
@@ -273,7 +273,8 @@ pub(crate) struct NodeOptions {
     /// [default: REDLOCK_RESTART_GUARD, else max-ttl].
     #[arg(long, value_parser = parse_restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
-    /// How long nodes keep a name's last fencing token, which takes up memory [default: 24h].
+    /// How long nodes keep a name's last fencing token, which takes up memory. Only `run` applies
+    /// the default [default: 24h].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) remember_tokens: Option<Duration>,
     /// PEM file of the CAs to trust for rediss:// nodes, instead of the system's.

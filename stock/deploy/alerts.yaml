@@ -7,27 +7,27 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
       - alert: StockDatabaseDown
         expr: max by (instance) (stock_database_up) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot use any host of the database"
+          summary: "{{ $labels.instance }} cannot use any database host"
       - alert: StockDatabaseRejectsWrites
         expr: max by (instance) (stock_database_writable) == 0 and max by (instance) (stock_database_up) == 1
         # Longer than the election of a new primary.
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot write to the database: it is read-only, full or locked, or finishes no commit without its replica"
+          summary: "{{ $labels.instance }} cannot write to the database: it is read-only, full or locked, or its commits are waiting for a replica"
       - alert: StockDatabaseHasSeveralPrimaries
         expr: max(stock_database_primaries) > 1
         # Longer than a switchover.
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} hosts of the database take writes"
+          summary: "{{ $value }} database hosts accept writes"
       - alert: StockDatabaseHostDown
         # An instance without any host is left to StockDatabaseDown.
         expr: min by (host) (stock_database_up == 0 and on (instance) stock_database_up == 1)
@@ -41,13 +41,13 @@ groups:
         for: 30s
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has no quorum of lock nodes, and sells hot records slowly"
+          summary: "{{ $labels.instance }} has no quorum of lock nodes, so busy records sell more slowly"
       - alert: StockLockNodeMissing
         expr: max by (node) (redlock_node_votes) == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The lock node {{ $labels.node }} does not vote"
+          summary: "The lock node {{ $labels.node }} is not voting"
       - alert: StockRequestsFail
         # Changes also count by themselves, because the reads of product pages can outnumber them by far.
         expr: >-
@@ -57,34 +57,34 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "More than one request in a hundred fails, or more than one change in a hundred"
+          summary: "Over 1% of requests, or of changes, are failing"
       - alert: StockSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(stock_http_request_seconds_bucket{method="POST"}[5m]))) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "One change in a hundred takes longer than half a second"
+          summary: "Over 1% of changes take longer than half a second"
       - alert: StockOverloaded
         expr: sum by (instance) (rate(stock_http_problems_total{code="overloaded"}[5m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses requests because too many wait"
+          summary: "{{ $labels.instance }} is rejecting requests because too many are waiting"
       - alert: StockHoldsStayLocked
         # An instance that has never finished a pass has no series with `done`.
         expr: sum(stock_sweeps_total) unless sum(increase(stock_sweeps_total{outcome="done"}[15m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "No instance gives back the units of expired orders"
+          summary: "No instance is unlocking the units of expired orders"
       - alert: StockCacheDisconnected
         expr: stock_cache_connected == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not reach the Redis of the cache"
+          summary: "{{ $labels.instance }} cannot reach the Redis for the shared cache"
       - alert: StockOrdersLost
         expr: sum(increase(stock_diverged_total[1h])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "The database has refused orders that were already accepted"
+          summary: "The database rejected orders that had already been accepted"

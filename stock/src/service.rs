@@ -245,7 +245,7 @@ impl Service {
             tracing::warn!(
                 answered = responded,
                 finished,
-                "the shutdown did not wait for all requests"
+                "the shutdown timed out before all requests had finished"
             );
         }
         responded && finished

@@ -38,7 +38,7 @@ const METRICS: &[Metric] = &[
         name: "stock_wait_seconds",
         kind: Kind::Histogram,
         labels: "`repository`",
-        help: "time spent waiting for the row or the lease",
+        help: "time that requests spent waiting for a row lock or a lease",
     },
     Metric {
         name: "stock_batch_requests",
@@ -50,7 +50,7 @@ const METRICS: &[Metric] = &[
         name: "stock_commit_seconds",
         kind: Kind::Histogram,
         labels: "`repository`",
-        help: "time from COMMIT to its response",
+        help: "time from sending COMMIT to receiving its response",
     },
     Metric {
         name: "stock_conflicts_total",
@@ -74,7 +74,7 @@ const METRICS: &[Metric] = &[
         name: "stock_alone_total",
         kind: Kind::Counter,
         labels: "`repository`",
-        help: "locked rows whose requests were split from a batch so as not to delay the rest",
+        help: "locked rows whose requests were split from a batch to avoid delaying the rest",
     },
     Metric {
         name: "stock_settled_total",
@@ -110,7 +110,7 @@ const METRICS: &[Metric] = &[
         name: "stock_cache_reads_total",
         kind: Kind::Counter,
         labels: "`level`: `local`, `redis`, `database`",
-        help: "reads, by the level that served them",
+        help: "reads, by the cache level that served them",
     },
     Metric {
         name: "stock_cache_writes_total",
@@ -122,7 +122,7 @@ const METRICS: &[Metric] = &[
         name: "stock_cache_invalidations_total",
         kind: Kind::Counter,
         labels: "",
-        help: "messages received from other instances",
+        help: "cache invalidations received from other instances",
     },
     Metric {
         name: "stock_cache_connected",

@@ -185,11 +185,11 @@ impl Shared {
             // Report a panic as an unknown outcome, because it may have happened after the commit.
             Some(Err(_)) => Err(Problem::unknown(
                 &id,
-                "the request was interrupted; repeat it with the same id",
+                "the request was interrupted; retry it with the same id",
             )),
             None => Err(Problem::unknown(
                 &id,
-                "the request timed out but still runs; repeat it with the same id",
+                "the request timed out but is still running; retry it with the same id",
             )),
         }
     }

@@ -38,7 +38,7 @@ async fn jobs(State(app): State<App>, headers: HeaderMap, body: Body) -> Result<
     }
     let message = read(&app, body, forwarding::MAX_MESSAGE).await?;
     let replies = forwarding.receiver.run(&message).await;
-    replies.map_err(|_| Problem::new(Code::INVALID_JSON, "the message cannot be read"))
+    replies.map_err(|_| Problem::new(Code::INVALID_JSON, "failed to decode the forwarded message"))
 }
 
 /// Returns the credential of a request, if it has one and this instance takes forwarded requests.

@@ -44,16 +44,16 @@ pub(super) struct ProblemBody {
     /// Always `about:blank`, because `code` is more precise.
     #[serde(rename = "type")]
     kind: &'static str,
-    /// The name of the status.
+    /// The reason phrase of the HTTP status.
     title: &'static str,
-    /// The status.
+    /// The HTTP status code.
     #[schema(minimum = 400, maximum = 599)]
     status: u16,
-    /// The error, for programs.
+    /// A stable, machine-readable name for the error.
     code: Code,
-    /// The error, for people.
+    /// A human-readable explanation.
     detail: String,
-    /// The id of the request whose outcome is unknown. Retry the request with it: it is applied
+    /// The id of the request whose outcome is unknown. Retry with the same id, which is applied
     /// only once.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -70,19 +70,19 @@ pub(super) struct ProblemBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     sku: Option<String>,
-    /// The line that caused the error, in a request with a list of them. The first line is 1.
+    /// The request line that caused the error, counting from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, minimum = 1)]
     line: Option<usize>,
-    /// The record that exists already.
+    /// The record that already exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     record: Option<Record>,
-    /// With `insufficient_stock`: the largest quantity with which the line would have succeeded.
+    /// With `insufficient_stock`: the largest quantity that would have succeeded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     available: Option<u64>,
-    /// What has become of the order's units, if a request to move them was rejected.
+    /// The order's totals, if a request to move its units was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     order: Option<Totals>,
@@ -178,7 +178,7 @@ impl Problem {
     pub(super) fn internal() -> Self {
         Self::new(
             Code::INTERNAL,
-            "a bug in the service; its log has the details",
+            "the service hit a bug; see its log output for details",
         )
     }
 
@@ -299,7 +299,7 @@ pub(super) fn to_problem(response: Response) -> Response {
         _ if status.is_server_error() => Code::INTERNAL,
         _ => Code::INVALID_REQUEST,
     };
-    Problem::new(code, "the service cannot do that").into_response()
+    Problem::new(code, "the service cannot handle this request").into_response()
 }
 
 /// The response to a method that the path does not support. Paths that OpenAPI does not list are

@@ -92,7 +92,7 @@ impl Readiness {
                 tracing::warn!(
                     cause,
                     is_ready = *effect != Effect::Fatal,
-                    "a part of the service does not work"
+                    "a readiness check failed"
                 );
             }
         }
@@ -149,7 +149,7 @@ async fn writes(instance: &Instance) -> Option<Fault> {
         Ok(Ok(())) if store.is_full() => {
             return Some(Fault {
                 why: format!("database: {}", Code::StoreFull.name()),
-                cause: format!("{}: the latest write has found no space", store.url()),
+                cause: format!("{}: the latest write failed for lack of space", store.url()),
                 retry_after: Duration::from_secs(1),
                 effect: Effect::NoWrites,
             });
@@ -190,7 +190,8 @@ async fn levels(instance: &Instance) -> Option<Fault> {
     // instance would not help.
     let full = is_full.then(|| Fault {
         why: "levels: Redis is full".to_owned(),
-        cause: "the Redis of resident records has reached maxmemory, and refuses orders".to_owned(),
+        cause: "the Redis of resident records has reached maxmemory and is rejecting orders"
+            .to_owned(),
         retry_after: Duration::from_secs(1),
         effect: Effect::NoWrites,
     });
@@ -206,8 +207,8 @@ async fn fault_of(
     match timeout(TIME_LIMIT, response).await {
         Ok(response) => Some(Fault::of_error(part, address, &response.err()?)),
         Err(_) => Some(Fault {
-            why: format!("{part}: no answer"),
-            cause: format!("{address}: no answer"),
+            why: format!("{part}: no response"),
+            cause: format!("{address}: no response"),
             retry_after: Duration::from_secs(1),
             effect: Effect::Fatal,
         }),
@@ -225,7 +226,7 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     let redlock = &instance.locks().redlock;
     let quorum = redlock.votes().quorum();
     let Some(votes) = redlock.try_votes(TRIAL_LOCK, TIME_LIMIT).await else {
-        let why = "too few lock nodes vote in time".to_owned();
+        let why = "too few lock nodes voted in time".to_owned();
         return Some(((0, quorum), Some(Fault::of_locks(why, None))));
     };
     let voting = votes.voting();
@@ -233,12 +234,12 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
         return Some(((voting, quorum), None));
     }
     let mut why = format!(
-        "{voting} of {} lock nodes vote, the quorum is {quorum}; without an answer: {}",
+        "{voting} of {} lock nodes vote, the quorum is {quorum}; not responding: {}",
         votes.nodes(),
         votes.silent()
     );
     if votes.rejecting() > 0 {
-        why += &format!("; {} grant no locks", votes.rejecting());
+        why += &format!("; rejecting locks: {}", votes.rejecting());
     }
     let wait = votes.quorum_in();
     if let Some(wait) = wait {

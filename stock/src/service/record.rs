@@ -15,7 +15,7 @@ pub(super) struct Record {
     /// The product that the variant belongs to.
     product_id: u64,
     variant_id: u64,
-    /// The SKU of the variant, in lists and in responses to requests that named it.
+    /// The variant's SKU. It is included in lists, and in other responses if the request named it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     sku: Option<String>,
@@ -23,7 +23,7 @@ pub(super) struct Record {
     warehouse_id: u64,
     #[serde(flatten)]
     levels: Levels,
-    /// Number of changes so far.
+    /// The number of times that the record has changed.
     version: u64,
 }
 
@@ -53,16 +53,16 @@ impl From<WithSku<StockRecord>> for Record {
     }
 }
 
-/// Units of a record.
+/// A record's units, by state.
 #[derive(Debug, Clone, Copy, Serialize, ToSchema)]
 pub(super) struct Levels {
-    /// All units: available, locked and reserved ones.
+    /// The units on hand: the sum of the available, locked and reserved ones.
     stock: u64,
     /// Units that can be ordered.
     available_stock: u64,
-    /// Units of orders that are not paid yet.
+    /// Units that are ordered but not yet paid for.
     locked_stock: u64,
-    /// Units of paid orders that are not shipped yet.
+    /// Units that are paid for but not yet shipped.
     reserved_stock: u64,
 }
 

@@ -14,7 +14,7 @@ tests:
         alertname: StockHoldsStayLocked
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: No instance gives back the units of expired orders }
+            exp_annotations: { summary: No instance is unlocking the units of expired orders }
   - name: no pass has succeeded since the start
     interval: 1m
     input_series:
@@ -25,7 +25,7 @@ tests:
         alertname: StockHoldsStayLocked
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: No instance gives back the units of expired orders }
+            exp_annotations: { summary: No instance is unlocking the units of expired orders }
   - name: the instance with the turn hangs
     interval: 1m
     input_series:
@@ -38,7 +38,7 @@ tests:
         alertname: StockHoldsStayLocked
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: No instance gives back the units of expired orders }
+            exp_annotations: { summary: No instance is unlocking the units of expired orders }
   - name: one instance fails, and another one unlocks the holds
     interval: 1m
     input_series:
@@ -65,7 +65,7 @@ tests:
         alertname: StockInstanceDown
         exp_alerts:
           - exp_labels: { severity: critical, job: stock, instance: a }
-            exp_annotations: { summary: "a does not answer" }
+            exp_annotations: { summary: "a is not responding" }
   - name: the only host of a quiet shop restarts, and later stays down
     interval: 1m
     input_series:
@@ -81,7 +81,7 @@ tests:
         alertname: StockDatabaseDown
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "a cannot use any host of the database" }
+            exp_annotations: { summary: "a cannot use any database host" }
       - eval_time: 15m
         alertname: StockDatabaseRejectsWrites
         exp_alerts: []
@@ -132,7 +132,7 @@ tests:
         alertname: StockDatabaseHasSeveralPrimaries
         exp_alerts:
           - exp_labels: { severity: critical }
-            exp_annotations: { summary: "2 hosts of the database take writes" }
+            exp_annotations: { summary: "2 database hosts accept writes" }
   - name: a failover succeeds, and later no replica is promoted
     interval: 1m
     input_series:
@@ -150,7 +150,7 @@ tests:
         alertname: StockDatabaseRejectsWrites
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "a cannot write to the database: it is read-only, full or locked, or finishes no commit without its replica" }
+            exp_annotations: { summary: "a cannot write to the database: it is read-only, full or locked, or its commits are waiting for a replica" }
   - name: one commit is slow, and later the semi-synchronous replica is lost
     interval: 1m
     input_series:
@@ -168,7 +168,7 @@ tests:
         alertname: StockDatabaseRejectsWrites
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "a cannot write to the database: it is read-only, full or locked, or finishes no commit without its replica" }
+            exp_annotations: { summary: "a cannot write to the database: it is read-only, full or locked, or its commits are waiting for a replica" }
   - name: one lock node of three fails, and later a second one
     interval: 1m
     input_series:
@@ -186,7 +186,7 @@ tests:
         alertname: StockLockNodeMissing
         exp_alerts:
           - exp_labels: { severity: warning, node: n1 }
-            exp_annotations: { summary: "The lock node n1 does not vote" }
+            exp_annotations: { summary: "The lock node n1 is not voting" }
       - eval_time: 15m
         alertname: StockWritesFail
         exp_alerts: []
@@ -194,8 +194,8 @@ tests:
         alertname: StockWritesFail
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "a has no quorum of lock nodes, and sells hot records slowly" }
-  - name: an article is sold out and a few requests fail, and later many fail
+            exp_annotations: { summary: "a has no quorum of lock nodes, so busy records sell more slowly" }
+  - name: an item is sold out and a few requests fail, and later many fail
     interval: 1m
     input_series:
       - series: stock_http_requests_total{status="200"}
@@ -212,7 +212,7 @@ tests:
         alertname: StockRequestsFail
         exp_alerts:
           - exp_labels: { severity: critical }
-            exp_annotations: { summary: "More than one request in a hundred fails, or more than one change in a hundred" }
+            exp_annotations: { summary: "Over 1% of requests, or of changes, are failing" }
   - name: a few orders fail beside 150 reads for each order, and later all orders fail
     interval: 1m
     input_series:
@@ -230,7 +230,7 @@ tests:
         alertname: StockRequestsFail
         exp_alerts:
           - exp_labels: { severity: critical }
-            exp_annotations: { summary: "More than one request in a hundred fails, or more than one change in a hundred" }
+            exp_annotations: { summary: "Over 1% of requests, or of changes, are failing" }
   - name: only reads of the feed take long, and later changes do too
     interval: 1m
     input_series:
@@ -254,8 +254,8 @@ tests:
         alertname: StockSlow
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "One change in a hundred takes longer than half a second" }
-  - name: an article is sold out, and later the queue stays full
+            exp_annotations: { summary: "Over 1% of changes take longer than half a second" }
+  - name: an item is sold out, and later the queue stays full
     interval: 1m
     input_series:
       - series: stock_http_problems_total{instance="a", code="insufficient_stock"}
@@ -270,7 +270,7 @@ tests:
         alertname: StockOverloaded
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "a refuses requests because too many wait" }
+            exp_annotations: { summary: "a is rejecting requests because too many are waiting" }
   - name: the cache restarts, and later stays down
     interval: 1m
     input_series:
@@ -284,7 +284,7 @@ tests:
         alertname: StockCacheDisconnected
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "a does not reach the Redis of the cache" }
+            exp_annotations: { summary: "a cannot reach the Redis for the shared cache" }
   - name: the database rejects one accepted order
     interval: 1m
     input_series:
@@ -298,7 +298,7 @@ tests:
         alertname: StockOrdersLost
         exp_alerts:
           - exp_labels: { severity: critical }
-            exp_annotations: { summary: "The database has refused orders that were already accepted" }
+            exp_annotations: { summary: "The database rejected orders that had already been accepted" }
       - eval_time: 80m
         alertname: StockOrdersLost
         exp_alerts: []

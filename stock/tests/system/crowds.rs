@@ -24,7 +24,7 @@ const USUAL: &str = "ulimit -S -n 1024; ulimit -d 524288";
 
 const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-const WARNING: &str = "the limit of open files is too low for STOCK_CLIENTS";
+const WARNING: &str = "the open file limit is too low for STOCK_CLIENTS";
 
 /// Locks a unit for a second.
 const ORDER: &str = r#"{"quantity": 1, "order_id": "1", "expires_in": 1, "request_id": "1"}"#;

@@ -40,8 +40,8 @@ pub(super) fn router() -> OpenApiRouter<App> {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChangesQuery {
-    /// The `next_cursor` of the previous response. 0 is the cursor before the first change: it
-    /// gets 410 once the log has been pruned.
+    /// The `next_cursor` of the previous response. Use 0 to start from the first change, which
+    /// returns 410 once the log has been pruned.
     #[param(pattern = "^[0-9]+(,[0-9]+-[0-9]+)*$", example = "0")]
     after: Option<String>,
     /// How many seconds to wait for a change, at most 60.
@@ -50,13 +50,15 @@ pub(super) struct ChangesQuery {
     wait: Option<Id>,
 }
 
-/// Get every change once, each record in the order of its versions
+/// Follow all changes
 ///
-/// Without `after` the response has only the newest cursor. Get it, read all records, and continue
-/// from there at any instance. The response is 410 if a change after the cursor was pruned. If
-/// `Accept` prefers `text/event-stream` to JSON, the response is an endless stream. The data of
-/// each event is such a response, and its id is the cursor. Browsers send it as `Last-Event-ID`
-/// when they reconnect.
+/// Each change is delivered once, and a record's changes arrive in `version` order. To start, omit
+/// `after`, which returns only the latest cursor. Then read all the records, and poll any instance
+/// for changes after that cursor. You get 410 if an unread change was pruned.
+///
+/// To receive the same responses as an endless stream of server-sent events, prefer
+/// `text/event-stream` to JSON in `Accept`. Each event's id is its cursor, which browsers send as
+/// `Last-Event-ID` when they reconnect.
 #[utoipa::path(
     get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
     responses((status = 200, description = "The next changes, at most 1,000",
@@ -107,7 +109,7 @@ fn cursor(headers: &HeaderMap, query: &ChangesQuery) -> Result<Option<ChangeCurs
     let cursor = ChangeCursor::parse(text).ok_or_else(|| {
         let start: String = text.chars().take(40).collect();
         Problem::invalid(format!(
-            "{name}: {start:?} is not a cursor; send the `next_cursor` of an answer unchanged"
+            "{name}: {start:?} is not a cursor; send the `next_cursor` from a response, unchanged"
         ))
     })?;
     Ok(Some(cursor))

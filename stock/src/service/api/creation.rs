@@ -23,7 +23,7 @@ pub(super) struct NewRecord {
     /// The product that the variant belongs to.
     #[schema(value_type = IdInput)]
     product_id: Number,
-    /// Number of units. All of them are available.
+    /// The initial number of units, all of which are available.
     stock: Number,
 }
 
@@ -35,14 +35,14 @@ impl CheckedInUrl for NewRecord {
 
 /// Create a record
 ///
-/// Can be retried safely. If the record exists with another product, or was created with another
-/// stock, nothing changes (`already_exists`). If the log no longer has the creation, only the
-/// product is compared.
+/// Retrying is safe. If the record was created with a different `product_id` or `stock`, nothing
+/// changes and you get 409 `already_exists`. `stock` is compared only while the log still contains
+/// the creation.
 #[utoipa::path(
     put, path = "/v1/stocks/{variant_id}/{warehouse_id}", tag = "stocks", params(RecordPath), request_body = NewRecord,
     responses(
         (status = 201, description = "The record was created", body = Record),
-        (status = 200, description = "The record exists already, and is unchanged", body = Record),
+        (status = 200, description = "The record already exists, and was not changed", body = Record),
     )
 )]
 pub(super) async fn put_record(
@@ -60,7 +60,7 @@ pub(super) async fn put_record(
     })
 }
 
-/// New records, all or nothing.
+/// The records to create in one transaction.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
 #[schema(example = json!({"records": [{"sku": "TEE-M", "stock": 10}, {"sku": "TEE-L", "stock": 5}]}))]
@@ -79,24 +79,24 @@ impl CheckedInUrl for NewRecords {
     const FIELDS: &[&str] = &["variant_id", "warehouse_id", "product_id", "stock"];
 }
 
-/// One of several new records. It needs `sku`, `variant_id`, or both.
+/// A record to create. It needs `sku`, `variant_id` or both.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
 pub(super) struct RecordLine {
-    /// At most 128 bytes, without control characters or outer spaces. It is given to the variant,
-    /// if that has none.
+    /// Up to 128 bytes, without control characters or surrounding spaces. If the variant has no
+    /// SKU yet, it gets this one.
     #[schema(min_length = 1, max_length = 128)]
     sku: Option<String>,
-    /// The default is the variant of the SKU, or a free id of eleven digits for a new SKU.
+    /// Defaults to the SKU's variant. A new SKU is assigned a free eleven-digit id.
     #[schema(value_type = Option<IdInput>)]
     variant_id: Option<Number>,
-    /// The default is 0.
+    /// Defaults to 0.
     #[schema(value_type = Option<IdInput>)]
     warehouse_id: Option<Number>,
-    /// The default is the product of the variant's other records, or else the id of the variant.
+    /// Defaults to the variant's existing product, or else to its `variant_id`.
     #[schema(value_type = Option<IdInput>)]
     product_id: Option<Number>,
-    /// Number of units. All of them are available.
+    /// The initial number of units, all of which are available.
     stock: Number,
 }
 
@@ -117,17 +117,18 @@ impl RecordLine {
     }
 }
 
-/// Records that were created, or existed already.
+/// The records that were created or already existed.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct CreatedRecords {
-    /// In the order of the request.
+    /// In the same order as in the request.
     records: Vec<Record>,
 }
 
-/// Create records, all or nothing
+/// Create several records atomically
 ///
-/// Can be retried safely, like the creation of a single record. It also gives a SKU to a variant
-/// that has none. A SKU or a variant that is bound otherwise is `already_exists`.
+/// Retrying is safe, as it is for a single record. You can also use this endpoint to add a SKU to a
+/// variant that has none. It returns 409 `already_exists` if the SKU belongs to another variant, or
+/// the variant already has a different SKU.
 #[utoipa::path(
     post, path = "/v1/stocks", tag = "stocks", request_body = NewRecords,
     responses((status = 200, description = "The records, new or unchanged", body = CreatedRecords))

@@ -10,24 +10,27 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement
 use crate::service::problem::ProblemBody;
 
 /// The introduction of the description.
-const ABOUT: &str = "Keeps the stock of each article in each warehouse. A unit is available, locked for an order, or reserved \
-    for a paid order.\n\nEach change needs a `request_id`, in the body or as the header `Idempotency-Key`. Sending the same request \
-    again has no further effect, and returns the first response. Errors are `application/problem+json` with a stable `code`.";
+const ABOUT: &str = "Tracks the stock of each item in each warehouse. A unit is either available, \
+    locked for an unpaid order, or reserved for a paid one.\n\nEvery change needs a `request_id`, \
+    in the body or as an `Idempotency-Key` header. Retrying is safe: a repeated request changes \
+    nothing, and returns the original response. Errors are `application/problem+json` objects \
+    with a stable `code`.";
 
 /// What the description says about tokens.
-const TOKEN: &str = "`STOCK_API_TOKEN`, or a token of `STOCK_TOKENS`. The scope `read` may read and list records. `order` may \
-    also change and read orders. `monitor` may send every `GET`, and `admin` every request.";
+const TOKEN: &str = "Send `STOCK_API_TOKEN`, or a token from `STOCK_TOKENS`. A `read` token can \
+    read and list records, and an `order` token can also read and change orders. A `monitor` \
+    token can send any `GET`, and an `admin` token any request.";
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
     info(title = "stock", description = ABOUT),
     components(schemas(ProblemBody)),
     tags(
-        (name = "stocks", description = "Records, and their change log"),
-        (name = "operations", description = "Changes of records"),
-        (name = "orders", description = "Whole orders, and the units that are locked or reserved for them"),
-        (name = "changes", description = "All changes, for other programs to follow"),
-        (name = "room", description = "What the control room shows"),
+        (name = "stocks", description = "Create and read records, and list their changes"),
+        (name = "operations", description = "Change one record, or several in a basket"),
+        (name = "orders", description = "Lock, pay for, cancel, ship and read orders"),
+        (name = "changes", description = "Follow the change feed to keep another system up to date"),
+        (name = "room", description = "Read the control room's data"),
         (name = "service", description = "Health checks and metrics"),
     )
 )]

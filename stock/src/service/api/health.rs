@@ -23,7 +23,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(figures))
 }
 
-/// The process runs.
+/// The process is running.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Alive {
     /// Always `ok`.
@@ -31,8 +31,8 @@ pub(super) struct Alive {
     status: &'static str,
 }
 
-/// The instance can serve requests. The path needs no token, so the response has only parts and
-/// states, without addresses.
+/// The instance can serve requests. Because this endpoint needs no token, the response names
+/// components and their states, but no addresses.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Ready {
     /// `ready`, or `degraded` if there are problems.
@@ -40,36 +40,36 @@ pub(super) struct Ready {
     status: &'static str,
     /// Always `up`.
     database: &'static str,
-    /// The number of lock nodes that are known to vote. Null if the instance needs none.
+    /// The number of lock nodes that are known to vote, or null if the instance uses none.
     #[schema(example = 3)]
     voting: Option<usize>,
-    /// The number of lock nodes that are needed. Null if the instance needs none.
+    /// The number of lock nodes needed for a quorum, or null if the instance uses none.
     #[schema(example = 2)]
     quorum: Option<usize>,
-    /// What does not work.
+    /// Why the instance is degraded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     problems: Vec<String>,
 }
 
-/// Liveness
+/// Check liveness
 #[utoipa::path(get, path = "/healthz", tag = "service", security(()),
-    responses((status = 200, description = "The process runs", body = Alive)))]
+    responses((status = 200, description = "The process is running", body = Alive)))]
 async fn is_alive() -> Json<Alive> {
     Json(Alive { status: "ok" })
 }
 
-/// Readiness
+/// Check readiness
 ///
-/// Checks the database and, if needed, the lock nodes, for a second at most. Without a quorum of
-/// lock nodes the instance sells under row locks. So it stays ready, and reports `degraded`. It
-/// also reports if a newer version has migrated the database.
+/// Checks the database and any lock nodes that the instance uses, which takes at most a second. If
+/// the lock nodes have no quorum, changes still succeed under row locks, so the instance stays
+/// ready and reports `degraded`. It does the same if a newer version has migrated the database.
 #[utoipa::path(get, path = "/readyz", tag = "service", security(()),
     responses(
         (status = 200, description = "The service is ready", body = Ready),
         (status = 503, description = "`not_ready`, with the reason", body = crate::service::problem::ProblemBody,
-            content_type = "application/problem+json", headers(("retry-after" = u64, description = "Seconds until the next try")),
-            example = json!({"type": "about:blank", "title": "Service Unavailable", "status": 503, "code": "not_ready", "detail": "database: no answer"})),
+            content_type = "application/problem+json", headers(("retry-after" = u64, description = "How many seconds to wait before retrying")),
+            example = json!({"type": "about:blank", "title": "Service Unavailable", "status": 503, "code": "not_ready", "detail": "database: no response"})),
     ))]
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     if app.is_leaving() {
@@ -87,8 +87,8 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     } = app.readiness.check().await;
     let problem = |Fault { why, effect, .. }: &Fault| match effect {
         Effect::Fatal | Effect::Limited => why.clone(),
-        Effect::NoWrites => format!("writes do not work: {why}"),
-        Effect::NoLeases => format!("changes take no leases: {why}"),
+        Effect::NoWrites => format!("writes are failing: {why}"),
+        Effect::NoLeases => format!("changes run without leases: {why}"),
     };
     let mut problems: Vec<_> = faults.iter().map(problem).collect();
     if faults.iter().any(|fault| fault.effect == Effect::Fatal) {
@@ -104,7 +104,8 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
         ));
     }
     if is_schema_newer {
-        problems.push("a newer version has migrated the database: update this instance".to_owned());
+        problems
+            .push("a newer version has migrated the database; upgrade this instance".to_owned());
     }
     let status = if problems.is_empty() {
         "ready"
@@ -121,9 +122,9 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     }))
 }
 
-/// Metrics for Prometheus
+/// Get Prometheus metrics
 #[utoipa::path(get, path = "/metrics", tag = "service",
-    responses((status = 200, description = "Prometheus' text format", body = String, content_type = "text/plain")))]
+    responses((status = 200, description = "The metrics, in the Prometheus text format", body = String, content_type = "text/plain")))]
 async fn figures(State(app): State<App>) -> Response {
     let tasks = tokio::runtime::Handle::current()
         .metrics()

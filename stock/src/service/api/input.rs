@@ -82,7 +82,7 @@ pub(super) struct PageQuery {
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     pub(super) cursor: Option<Id>,
-    /// Maximum number of items. The default is 100.
+    /// The maximum number of results per page. Defaults to 100.
     #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 100)]
     #[serde(default, deserialize_with = "limit")]
     pub(super) limit: PageSize,

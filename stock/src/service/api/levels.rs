@@ -22,24 +22,25 @@ const MAX_WAREHOUSES: usize = 10;
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LevelsQuery {
-    /// The SKUs, which may be former ones. Repeat the parameter for each.
+    /// The current or former SKUs to read. Repeat the parameter for each one.
     #[param(style = Form, explode, min_items = 1, max_items = 100, required = true, example = json!(["TEE-M"]))]
     #[serde(default)]
     sku: Vec<String>,
-    /// The warehouse. The default is 0.
+    /// The warehouse to read. Defaults to 0.
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     warehouse_id: Option<Id>,
-    /// Several warehouses, instead of `warehouse_id`. Repeat the parameter for each.
+    /// Use this instead of `warehouse_id` to read several warehouses. Repeat the parameter for
+    /// each one.
     #[param(value_type = Option<Vec<u64>>, style = Form, explode, max_items = 10, required = false)]
     #[serde(default)]
     warehouse_ids: Vec<String>,
 }
 
-/// The records of some SKUs in some warehouses.
+/// The records for the requested SKUs and warehouses.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct LevelList {
-    /// Oldest first, each with its present SKU.
+    /// Oldest first, each under its current SKU.
     items: Vec<Record>,
 }
 
@@ -73,11 +74,11 @@ impl LevelsQuery {
     }
 }
 
-/// Get the records of some SKUs, through the cache
+/// Read cached levels by SKU
 ///
-/// For product pages. A SKU has an item for each of the warehouses in which it has a record. The
-/// records can be as stale as a record that is read by its ids. `GET /v1/stocks` reads from the
-/// database.
+/// Use this endpoint for product pages. It returns one record for each SKU and requested warehouse,
+/// if that record exists. Like a single record read by id, the results come through the cache and
+/// can be stale. To query the database instead, use `GET /v1/stocks`.
 #[utoipa::path(
     get, path = "/v1/levels", tag = "stocks", params(LevelsQuery),
     responses((status = 200, description = "The records", body = LevelList))

@@ -165,14 +165,14 @@ pub(super) struct IdInput;
 
 impl PartialSchema for IdInput {
     fn schema() -> RefOr<Schema> {
-        let about = "An id. Send one above 2^53 − 1 as a string if your language would round it.";
+        let about = "An id. If your language rounds numbers above 2^53 − 1, send it as a string.";
         either(about, integer().maximum(Some(Id::MAX.get())), digits())
     }
 }
 
 impl PartialSchema for Number {
     fn schema() -> RefOr<Schema> {
-        let about = "A whole number, or a string of its digits.";
+        let about = "A whole number, which you can also send as a string of digits.";
         either(about, integer().maximum(Some(MAX_INTEGER)), digits())
     }
 }
@@ -181,7 +181,7 @@ impl PartialSchema for OrderIdInput {
     fn schema() -> RefOr<Schema> {
         let text = string("^[!-~]+$").min_length(Some(1)).max_length(Some(64));
         either(
-            "The id of an order. A number stands for its digits.",
+            "Your id for the order. A number is read as its digits.",
             integer(),
             text,
         )

@@ -47,25 +47,26 @@ macro_rules! operation {
         $(#[$about])*
         pub(super) struct $name {
             $($own)*
-            /// Number of units. For `reset` the counted stock, which may be 0.
+            /// The number of units. For `reset`, this is the counted stock, which may be 0.
             quantity: Number,
-            /// The order. Needed to lock units for an order, and later to pay, cancel or ship
-            /// exactly these units.
+            /// The order that the units belong to. Send it when you lock units for an order, and
+            /// again to pay for, cancel or ship those same units.
             order_id: Option<OrderIdInput>,
-            /// Only for `lock` with an order: seconds until the units are available again if the
-            /// order is not paid. At most ten years.
+            /// For `lock` with an order: how many seconds the units stay locked if the order is not
+            /// paid, up to ten years.
             expires_in: Option<Number>,
-            /// Change the record only if it still has this version.
+            /// Applies the change only if the record still has this version.
             version: Option<Number>,
-            /// Only for `reset`: change the record only if it still has this stock. For articles
-            /// that sell while they are counted.
+            /// For `reset`: applies the change only if the record still has this stock. Use it for
+            /// items that may ship while you count them.
             expected_stock: Option<Number>,
-            /// Only for `lock`: reject it if fewer units would stay available.
+            /// For `lock`: rejects the request if it would leave fewer than this many units
+            /// available.
             keep: Option<Number>,
-            /// Why the change is made. The log keeps it.
+            /// The reason for the change, which is stored in the log.
             #[schema(min_length = 1, max_length = 32)]
             reason: Option<String>,
-            /// The number of a document. The log keeps it.
+            /// A document number, which is stored in the log.
             #[schema(min_length = 1, max_length = 64)]
             reference: Option<String>,
         }
@@ -91,8 +92,8 @@ operation! {
     /// An operation on one record.
     #[schema(example = json!({"quantity": 2, "order_id": "42", "expires_in": 900, "request_id": "order-42-lock"}))]
     NewOperation {
-        /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied
-        /// only once.
+        /// The idempotency key: each id is applied only once. Required, unless you send an
+        /// `Idempotency-Key` header.
         #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")]
         request_id: Option<String>,
     }
@@ -112,13 +113,13 @@ impl CheckedInUrl for NewOperation {
 }
 
 operation! {
-    /// One of several operations. It needs either `sku` or `variant_id`.
+    /// One operation in a basket. It needs either `sku` or `variant_id`.
     Part {
         #[schema(min_length = 1, max_length = 128)]
         sku: Option<String>,
         #[schema(value_type = Option<IdInput>)]
         variant_id: Option<Number>,
-        /// The default is 0.
+        /// Defaults to 0.
         #[schema(value_type = Option<IdInput>)]
         warehouse_id: Option<Number>,
         #[schema(value_type = Operation, example = "lock")]
@@ -149,14 +150,14 @@ pub(super) struct OperationPath {
     operation: String,
 }
 
-/// Several operations, all or nothing.
+/// A basket: several operations that are applied atomically.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
 #[schema(example = json!({"request_id": "order-43-lock", "operations": [
     {"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1, "order_id": "43"}]}))]
 pub(super) struct Batch {
-    /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only
-    /// once.
+    /// The idempotency key: each id is applied only once. Required, unless you send an
+    /// `Idempotency-Key` header.
     #[schema(
         min_length = 1,
         max_length = 64,
@@ -164,7 +165,7 @@ pub(super) struct Batch {
         example = "order-43-lock"
     )]
     request_id: Option<String>,
-    /// Applied in this order.
+    /// The operations, in the order in which to apply them.
     #[schema(value_type = Vec<Part>, min_items = 1, max_items = 1000)]
     operations: Bounded<Part>,
 }
@@ -192,9 +193,9 @@ impl CheckedInUrl for Batch {
 
 /// Change a record
 ///
-/// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it
-/// was refunded. `deduct`: it was shipped. `add`: goods were received. `remove`: available units
-/// are gone. `reset`: the stock was counted.
+/// Use `lock` when an order is placed, `unlock` when it is cancelled, `reserve` when it is paid,
+/// `release` when it is refunded, and `deduct` when it is shipped. `add` books received goods,
+/// `remove` writes off available units, and `reset` sets the stock to a counted quantity.
 ///
 /// The change is on disk before the response is sent. The exception is `STOCK_REPOSITORY=resident`,
 /// which responds to a `lock` as soon as Redis has accepted it.
@@ -203,8 +204,8 @@ impl CheckedInUrl for Batch {
     params(RecordPath, OperationPath, IdempotencyKey),
     request_body = NewOperation,
     responses((status = 200, description = "The record after the change", body = Changed, headers(
-        ("stock-request-id" = String, description = "The id of this request in the change log"),
-        ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
+        ("stock-request-id" = String, description = "The id under which the request is logged"),
+        ("stock-replayed" = bool, description = "Whether the request was a retry, and this is its original response"),
     )))
 )]
 async fn change_record(
@@ -227,14 +228,14 @@ async fn change_record(
     ))
 }
 
-/// Change several records, all or nothing
+/// Apply a basket of operations
 ///
-/// The operations are applied in their order, in one transaction.
+/// Applies the operations in order, in one transaction. If one fails, nothing changes.
 #[utoipa::path(
     post, path = "/v1/operations", tag = "operations", params(IdempotencyKey), request_body = Batch,
     responses((status = 200, description = "The record after each operation", body = Records, headers(
-        ("stock-request-id" = String, description = "The id of this request in the change log"),
-        ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
+        ("stock-request-id" = String, description = "The id under which the request is logged"),
+        ("stock-replayed" = bool, description = "Whether the request was a retry, and this is its original response"),
     )))
 )]
 async fn change_records(
@@ -267,8 +268,8 @@ async fn change_records(
 
 /// Get the response to an earlier request
 ///
-/// 404 means that the request was not applied yet. It may still be in flight. To be sure, send the
-/// same request again.
+/// A 404 means that the request has not been applied yet. This does not prove failure, because it
+/// may still be in flight. To be sure, resend the request.
 #[utoipa::path(
     get, path = "/v1/requests/{request_id}", tag = "operations",
     params(("request_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")),
@@ -280,7 +281,7 @@ async fn read_request(
 ) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
     let answer = app.read(app.inventory.earlier_answer(&id)).await?;
-    let unknown = || Problem::new(Code::NOT_FOUND, "no request was carried out under this id");
+    let unknown = || Problem::new(Code::NOT_FOUND, "no request with this id has been applied");
     Ok(Json(answer.ok_or_else(unknown)?.into()))
 }
 
@@ -316,7 +317,7 @@ pub(super) async fn respond(
         // The change is already committed, and only the read above can still fail. Report that
         // failure as an unknown outcome, which tells the client to retry. Any other error would
         // tell it that nothing has changed.
-        let detail = "the change was made, but its holds cannot be read; repeat the request";
+        let detail = "the change was made, but reading its holds failed; retry the request";
         let unknown = |_| Problem::unknown(&answer.request_id, detail);
         holds = Some(present.await.map_err(unknown)?);
     }

@@ -57,7 +57,7 @@ struct LinesQuery {
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "input::id")]
     cursor: Option<Id>,
-    /// Maximum number of lines. The default is 1000.
+    /// The maximum number of lines per page. Defaults to 1,000.
     #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 1000)]
     #[serde(default = "largest_page", deserialize_with = "input::limit")]
     limit: PageSize,
@@ -69,7 +69,8 @@ fn largest_page() -> PageSize {
 
 /// Get an order
 ///
-/// What the order holds of each record, and what has become of its other units.
+/// Returns a line for each record, with the units that the order holds and what happened to the
+/// rest.
 #[utoipa::path(
     get, path = "/v1/orders/{order_id}", tag = "orders", params(OrderPath, LinesQuery),
     responses((status = 200, description = "The order", body = OrderBody))
@@ -90,17 +91,18 @@ async fn read_order(
 
 /// Lock the lines of an order
 ///
-/// Send the whole cart with `replace`, whenever it changes. The lines are then all that the order
-/// has locked, and units that it holds already stay its own. Without `replace`, the lines are
-/// locked in addition to what the order holds.
+/// Whenever the cart changes, send all of it with `replace`. Its lines then replace everything that
+/// the order had locked, and the order keeps any units that it already holds for them. Without
+/// `replace`, the lines are locked on top of what the order holds.
 ///
-/// If a line fails, the order keeps what it had. An order has at most 500 records. A line with a
-/// `limit` fails with `limit_exceeded` if the customer would have more units of its product.
+/// If any line fails, the order keeps its previous cart. An order can hold units of up to 500
+/// records. A line with a `limit` fails with `limit_exceeded` if the customer would end up with
+/// more units of the product than that.
 #[utoipa::path(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
-    responses((status = 200, description = "The record after each line. With `replace`, the records that have left the cart follow", body = OrderRecords, headers(
-        ("stock-request-id" = String, description = "The id of this request in the change log"),
-        ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
+    responses((status = 200, description = "A record for each line, followed (with `replace`) by one for each item that has left the cart", body = OrderRecords, headers(
+        ("stock-request-id" = String, description = "The id under which the request is logged"),
+        ("stock-replayed" = bool, description = "Whether the request was a retry, and this is its original response"),
     )))
 )]
 async fn lock_order(
@@ -122,9 +124,9 @@ macro_rules! verb {
         #[utoipa::path(
             post, path = $path, tag = "orders", params(OrderPath, IdempotencyKey),
             request_body(content = $body, example = json!($($example)+)),
-            responses((status = 200, description = "The record after each log entry. Without lines, they are sorted by variant and warehouse", body = Records, headers(
-                ("stock-request-id" = String, description = "The id of this request in the change log"),
-                ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
+            responses((status = 200, description = "One record per log entry. If the request has no lines, they are sorted by variant and warehouse", body = Records, headers(
+                ("stock-request-id" = String, description = "The id under which the request is logged"),
+                ("stock-replayed" = bool, description = "Whether the request was a retry, and this is its original response"),
             )))
         )]
         async fn $handler(
@@ -143,14 +145,15 @@ macro_rules! verb {
 }
 
 verb! {
-    /// Pay an order
+    /// Pay for an order
     ///
-    /// Send the lines of the lock as they are. A line takes locked units first. If units have
-    /// expired, it locks them again and pays them, or fails with `insufficient_stock`. It takes no
-    /// more than those, so a second payment takes nothing.
+    /// Send the same lines that you locked. Each line takes locked units first. If the units have
+    /// expired, it locks them again and pays for them, or fails with `insufficient_stock`. It never
+    /// takes more than were locked or lost, so a second payment takes nothing.
     ///
-    /// Without lines, it reserves all locked units. That fails as a whole with `hold_expired` if a
-    /// hold has expired, and neither the order nor that record was locked again.
+    /// A request without lines reserves all the locked units. If a hold has expired, and you have
+    /// not locked the order or that record again since, the whole request fails with
+    /// `hold_expired`.
     reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.call(order.reserve()),
     {"request_id": "order-44-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
@@ -158,26 +161,26 @@ verb! {
 verb! {
     /// Cancel an order
     ///
-    /// Unlocks its locked units, releases the paid ones, and gives up the expired ones. Shipped
-    /// units stay shipped. A known order gets 200 in any state. A later payment gets 409, and a
-    /// later lock opens the order again.
+    /// Makes the order's locked and reserved units available again, and forgets any that expired.
+    /// Shipped units stay shipped. Returns 200 for any known order, whatever its state. If a
+    /// payment arrives afterwards, it gets 409, whereas another lock reopens the order.
     cancel_order, "/v1/orders/{order_id}/cancel", OrderCancellation, |_, order| Ok(order.cancel()),
     {"request_id": "order-44-cancel"}
 }
 
 verb! {
-    /// Unlock units that are not paid
+    /// Unlock unpaid units
     ///
-    /// Unlocks the lines. Without lines, it unlocks all locked units, and passes over expired
-    /// holds. Paid units stay reserved.
+    /// Makes the locked units in `lines` available again. A request without lines unlocks all the
+    /// locked units, and skips expired holds. Paid units stay reserved.
     unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |body, order| body.call(order.unlock()),
     {"request_id": "order-44-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
 }
 
 verb! {
-    /// Refund an order that is not shipped
+    /// Refund an order before shipping
     ///
-    /// Releases the lines, or else all reserved units. They are available again.
+    /// Makes reserved units available again. Moves all of them unless you send `lines`.
     release_order, "/v1/orders/{order_id}/release", OrderMove, |body, order| body.call(order.release()),
     {"request_id": "order-44-refund", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
@@ -185,7 +188,7 @@ verb! {
 verb! {
     /// Ship an order
     ///
-    /// Deducts the lines, or else all reserved units.
+    /// Takes reserved units out of stock. Moves all of them unless you send `lines`.
     deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |body, order| body.call(order.deduct()),
     {"request_id": "order-44-parcel-1", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
@@ -193,9 +196,9 @@ verb! {
 verb! {
     /// Return shipped units
     ///
-    /// Makes them available again. Fails with `hold_exceeded` beyond the units that were shipped
-    /// and not yet returned. The log has an `add`, with the reason `returned` unless another one is
-    /// given.
+    /// Restocks the shipped units in `lines`, and makes them available again. Fails with
+    /// `hold_exceeded` if you would return more than was shipped, counting earlier returns. A
+    /// return is logged as an `add`, whose reason defaults to `returned`.
     return_order, "/v1/orders/{order_id}/return", OrderReturn, OrderReturn::call,
     {"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
@@ -203,9 +206,9 @@ verb! {
 verb! {
     /// Set when an order expires
     ///
-    /// Sets the time of all its locked units, counted from now. No unit moves, so it also works for
-    /// a sold-out article. Fails as a whole with `hold_expired` if a hold has expired, and neither
-    /// the order nor that record was locked again.
+    /// Makes all the order's locked units expire `expires_in` seconds from now. No units move, so
+    /// this works even if an item is sold out. If a hold has expired, and you have not locked the
+    /// order or that record again since, the whole request fails with `hold_expired`.
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::call,
     {"request_id": "order-44-extend", "expires_in": 600}
 }

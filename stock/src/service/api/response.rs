@@ -68,15 +68,16 @@ impl Changed {
     }
 }
 
-/// Only in responses to requests that were applied before. Their records are those of the first
+/// Fields that appear only in the response to a retry. Its records are those of the original
 /// response.
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub(super) struct Replay {
-    /// Always `true`: the request was applied before, and this is its first response again.
+    /// Always `true`: the request had already been applied, and this is its original response.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = true)]
     replayed: Option<bool>,
-    /// The units that are locked and reserved now for the orders of the request.
+    /// The current holds of the request's orders, which may have changed since the original
+    /// response.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     holds: Option<Vec<HoldItem>>,
@@ -105,21 +106,21 @@ pub(super) struct LogItem {
     request_id: String,
     /// The order, if the change was for one.
     order_id: Option<String>,
-    /// lock, unlock, reserve, release, deduct, add or reset. A `remove` is a reset to the lower
-    /// stock, and an `extend` is a lock of quantity 0.
+    /// `lock`, `unlock`, `reserve`, `release`, `deduct`, `add` or `reset`. A `remove` is logged as
+    /// a `reset` to the lower stock, and an `extend` as a `lock` of quantity 0.
     action: &'static str,
     quantity: u64,
-    /// Why the change was made, if the request said so. The default of `remove` is `removed`.
+    /// The reason for the change, if the request gave one. For `remove`, it defaults to `removed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reason: Option<String>,
-    /// The number of a document, if the request had one.
+    /// The document number, if the request gave one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reference: Option<String>,
     before: Levels,
     after: Levels,
-    /// The fencing token of the lock.
+    /// The fencing token of the lease under which the change was made.
     fence: Option<u64>,
     /// The version of the record after the change.
     version: u64,
@@ -151,12 +152,12 @@ impl From<WithSku<NotedEntry>> for LogItem {
     }
 }
 
-/// Changes of all records.
+/// A page of the change feed.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct ChangeList {
     /// Sorted by `id`. The changes of one record are in `version` order.
     pub(super) items: Vec<LogItem>,
-    /// The `after` of the next request.
+    /// Pass this as `after` in the next request.
     #[schema(example = "1200,1187-1190")]
     pub(super) next_cursor: String,
 }
@@ -172,13 +173,13 @@ pub(super) struct HoldItem {
     #[schema(nullable = false)]
     sku: Option<String>,
     warehouse_id: u64,
-    /// Units that are ordered and not paid yet.
+    /// Units that are ordered but not yet paid for.
     locked: u64,
-    /// Units that are paid and not shipped yet.
+    /// Units that are paid for but not yet shipped.
     reserved: u64,
-    /// open, closed (cancelled or shipped), or expired (not paid in time).
+    /// `open`, `closed` (cancelled or shipped), or `expired` (not paid in time).
     state: &'static str,
-    /// When the locked units become available again, by the database's clock. Null: never.
+    /// When the locked units expire, by the database's clock, or null if they never do.
     #[schema(format = DateTime)]
     expires_at: Option<String>,
 }
@@ -204,9 +205,9 @@ impl From<WithSku<Hold>> for HoldItem {
 /// A page of a list.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct List<T> {
-    /// At most `limit` items.
+    /// Up to `limit` results.
     items: Vec<T>,
-    /// The `cursor` of the next page. Null: this is the last page.
+    /// The `cursor` for the next page, or null on the last page.
     next_cursor: Option<u64>,
 }
 

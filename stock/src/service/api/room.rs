@@ -31,7 +31,7 @@ pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
     }
 }
 
-/// Get what the control room shows
+/// Get the control room's data
 #[utoipa::path(get, path = "/v1/room", operation_id = "look", tag = "room",
     responses((status = 200, description = "The state of this instance, at most a second old", body = Snapshot)))]
 async fn read_room(State(app): State<App>) -> Json<Snapshot> {
@@ -39,9 +39,9 @@ async fn read_room(State(app): State<App>) -> Json<Snapshot> {
     Json(app.room.complete(&snapshot, &app.inventory).await)
 }
 
-/// Get what the control room shows, once a second
+/// Stream the control room's data
 ///
-/// Server-sent events with the name `room`. The data of each is a response of `/v1/room`.
+/// Sends a server-sent event named `room` every second, with the same data as `/v1/room`.
 #[utoipa::path(get, path = "/v1/room/stream", tag = "room",
     responses((status = 200, description = "An endless stream of events", body = String, content_type = "text/event-stream")))]
 async fn watch(
@@ -72,10 +72,10 @@ async fn watch(
     Ok(Sse::new(events).keep_alive(KeepAlive::default()))
 }
 
-/// Make a lock node fail, or start it again
+/// Fail or recover a simulated lock node
 ///
-/// In the demo only. `freeze`: the node stops responding. `unfreeze`: it responds again. `kill`: it
-/// ends. `restart`: it starts again without its data.
+/// Available only in `stock demo`. `freeze` makes the node stop responding until you `unfreeze` it.
+/// `kill` stops the node, and `restart` starts it again without its data.
 #[utoipa::path(post, path = "/v1/room/nodes/{number}/{action}", operation_id = "hurt", tag = "room",
     params(("number" = usize, Path, minimum = 1, example = 1),
         ("action" = String, Path, pattern = "^(freeze|unfreeze|kill|restart)$", example = "freeze")),
@@ -104,14 +104,14 @@ async fn control_node(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Kill an instance, or start it again
+/// Kill or restart an instance
 ///
-/// In the demo only, during its protected sale. `kill`: the instance ends, as if its machine had
-/// failed. `restart`: it starts again, unless it runs.
+/// Available only in `stock demo`, during its protected sale. `kill` stops the instance as if its
+/// machine had failed, and `restart` starts it again unless it is already running.
 #[utoipa::path(post, path = "/v1/room/instances/{number}/{action}", operation_id = "control_instance", tag = "room",
     params(("number" = usize, Path, minimum = 1, example = 1),
         ("action" = String, Path, pattern = "^(kill|restart)$", example = "kill")),
-    responses((status = 204, description = "The demo has the command")))]
+    responses((status = 204, description = "The demo received the command")))]
 async fn control_instance(
     State(app): State<App>,
     Path((number, action)): Path<(String, String)>,

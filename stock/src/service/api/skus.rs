@@ -14,10 +14,10 @@ use crate::service::problem::Problem;
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
 #[schema(example = json!({"from": "TEE-L", "to": "TEE-RED-L"}))]
 pub(super) struct Rename {
-    /// The present SKU.
+    /// The current SKU.
     #[schema(min_length = 1, max_length = 128, example = "TEE-L")]
     from: String,
-    /// The new SKU: at most 128 bytes, without control characters or outer spaces.
+    /// The new SKU: up to 128 bytes, without control characters or surrounding spaces.
     #[schema(min_length = 1, max_length = 128, example = "TEE-RED-L")]
     to: String,
 }
@@ -28,7 +28,7 @@ impl CheckedInUrl for Rename {
     const FIELDS: &[&str] = &["from", "to"];
 }
 
-/// A variant and its present SKU.
+/// A variant and its current SKU.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Renamed {
     #[schema(example = "TEE-RED-L")]
@@ -38,12 +38,12 @@ pub(super) struct Renamed {
 
 /// Rename a SKU
 ///
-/// The former SKU keeps naming the variant. A SKU that another variant has or had is
-/// `already_exists`. Other instances show the new SKU within five minutes. Can be retried safely:
-/// if `from` is a former SKU and `to` names the same variant, nothing changes.
+/// The old SKU keeps working, and other instances show the new one within five minutes. If another
+/// variant has ever used the new SKU, you get 409 `already_exists`. Retrying is safe: if `from` is
+/// a former SKU and `to` names the same variant, nothing changes.
 #[utoipa::path(
     post, path = "/v1/skus/rename", tag = "stocks", request_body = Rename,
-    responses((status = 200, description = "The variant and its present SKU", body = Renamed))
+    responses((status = 200, description = "The variant and its current SKU", body = Renamed))
 )]
 pub(super) async fn rename_sku(
     State(app): State<App>,

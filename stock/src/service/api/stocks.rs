@@ -39,7 +39,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 #[utoipa::path(
     get, path = "/v1/stocks/{variant_id}/{warehouse_id}", tag = "stocks", params(RecordPath),
     responses((status = 200, description = "The record", body = Record, headers(
-        ("x-cache" = String, description = "Where the record was read: local, redis or database")
+        ("x-cache" = String, description = "Where the record came from: `local`, `redis` or `database`")
     )))
 )]
 async fn read_record(
@@ -57,12 +57,11 @@ async fn read_record(
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListQuery {
-    /// Lists the variants with these SKUs, which may be former ones. Repeat the parameter for
-    /// each.
+    /// Lists the variants with these current or former SKUs. Repeat the parameter for each one.
     #[param(style = Form, explode, min_items = 1, max_items = 100)]
     sku: Option<Vec<String>>,
-    /// Lists the records whose SKU begins with this text, sorted by SKU. Letter case matters, and
-    /// no character is special.
+    /// Lists the records whose SKU starts with this prefix, sorted by SKU. The match is
+    /// case-sensitive, and there are no wildcards.
     #[param(min_length = 1, max_length = 128)]
     sku_prefix: Option<String>,
     /// Lists this variant.
@@ -73,11 +72,11 @@ pub(super) struct ListQuery {
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     product_id: Option<Id>,
-    /// Lists these variants, separated by commas, in the warehouse `warehouse_id`.
+    /// Lists these comma-separated variants, in the warehouse given by `warehouse_id`.
     #[param(value_type = Option<Vec<u64>>, style = Form, explode = false, min_items = 1, max_items = 1000)]
     #[serde(default, deserialize_with = "ids")]
     variant_ids: Option<Vec<Id>>,
-    /// Leaves out the records of other warehouses. With `variant_ids` the default is 0.
+    /// Narrows the list to this warehouse. With `variant_ids`, it defaults to 0.
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     warehouse_id: Option<Id>,
@@ -89,7 +88,7 @@ pub(super) struct ListQuery {
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     cursor: Option<Id>,
-    /// Maximum number of items. The default is 100.
+    /// The maximum number of results per page. Defaults to 100.
     #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 100)]
     #[serde(default, deserialize_with = "limit")]
     limit: PageSize,
@@ -132,10 +131,10 @@ impl ListQuery {
 
 /// List records
 ///
-/// Lists all records, or those of some SKUs, of SKUs with a prefix, of a variant, of a product, of
-/// several variants, or with few available units. `warehouse_id` narrows each of these lists. The
-/// search for a page of `available_below` or `sku_prefix` ends after half the request timeout. Then
-/// the page can be short or empty although `next_cursor` is not null.
+/// Lists all records, or those that match one filter: `sku`, `sku_prefix`, `variant_id`,
+/// `variant_ids`, `product_id` or `available_below`. You can narrow any list with `warehouse_id`. A
+/// search by `available_below` or `sku_prefix` stops after half the request timeout, so keep
+/// passing `next_cursor` as `cursor` until it is null, even after a short or empty page.
 #[utoipa::path(
     get, path = "/v1/stocks", tag = "stocks", params(ListQuery),
     responses((status = 200, description = "A page of records", body = List<Record>))
@@ -186,7 +185,7 @@ async fn list_open_holds(
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct HoldsQuery {
-    /// Leaves out the holds in other warehouses.
+    /// Narrows the list to this warehouse.
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     warehouse_id: Option<Id>,
@@ -194,13 +193,13 @@ pub(super) struct HoldsQuery {
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     cursor: Option<Id>,
-    /// Maximum number of items. The default is 100.
+    /// The maximum number of results per page. Defaults to 100.
     #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 100)]
     #[serde(default, deserialize_with = "limit")]
     limit: PageSize,
 }
 
-/// List the units that are locked or reserved for an order, newest first
+/// List the holds of an order, newest first
 ///
 /// Includes closed and expired holds.
 #[utoipa::path(

@@ -21,19 +21,19 @@ const INSPECTED: &str = "lock:product_stock:room";
 /// A lock node.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Node {
-    /// The position in the list, from 1.
+    /// The node's position in the list, counting from 1.
     number: usize,
-    /// Its address, without user and password.
+    /// The node's address, without the user name and password.
     pub(in crate::service) name: String,
-    /// up: the node votes. not_voting: it responds, but does not vote, for the reason in `detail`.
-    /// hung: it does not respond. down: there is no connection.
+    /// `up` if the node votes, `not_voting` if it responds but does not vote (`detail` says why),
+    /// `hung` if it does not respond, or `down` if there is no connection.
     #[schema(example = "not_voting")]
     pub(in crate::service) state: &'static str,
-    /// How long it has been in this state.
+    /// How long the node has been in this state.
     seconds: f64,
-    /// The time until its response. Null if it did not respond.
+    /// The round-trip time, or null if the node did not respond.
     round_ms: Option<f64>,
-    /// The reason why it does not vote.
+    /// Why the node does not vote.
     #[schema(example = "replica")]
     detail: Option<String>,
 }
@@ -105,7 +105,7 @@ async fn round_trip(node: &CheckedNode, runs: bool) -> Result<Duration, Silence>
     let asked = Instant::now();
     let hung = || Silence {
         state: "hung",
-        detail: format!("no answer within {} ms", millis(HUNG_AFTER)),
+        detail: format!("no response within {} ms", millis(HUNG_AFTER)),
         is_rejection: false,
     };
     // Put a timeout around `inspect`, because its own timeout is longer while it opens a
@@ -172,7 +172,7 @@ impl CheckedNode {
             tracing::warn!(
                 node = self.node.name,
                 error = silence.detail,
-                "a lock node rejects requests"
+                "a lock node is rejecting requests"
             );
         }
         let (state, detail) = match (response, barred) {

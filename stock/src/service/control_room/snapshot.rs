@@ -8,16 +8,16 @@ use super::nodes::Node;
 use crate::domain::record::StockRecord;
 use crate::service::record::Record;
 
-/// The instance at one moment.
+/// A snapshot of the instance's state.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Snapshot {
-    /// The time, by the instance's clock.
+    /// When the snapshot was taken, by the instance's clock.
     #[schema(format = DateTime)]
     pub(super) at: String,
-    /// How long the instance has run.
+    /// How long the instance has been running.
     pub(super) uptime_seconds: u64,
     pub(super) process_id: u32,
-    /// row-lock, redlock or resident.
+    /// `row-lock`, `redlock` or `resident`.
     pub(super) repository: String,
     /// The URL of the database, without its password.
     #[schema(example = "mysql://stock@db/stock")]
@@ -28,26 +28,26 @@ pub(in crate::service) struct Snapshot {
     /// its locks.
     pub(super) nodes_are_in_process: bool,
     pub(in crate::service) nodes: Vec<Node>,
-    /// How many lock nodes must vote.
+    /// The number of lock nodes needed for a quorum.
     pub(super) quorum: usize,
-    /// The leases that end first.
+    /// The leases that are closest to expiry.
     pub(super) leases: Vec<Lease>,
-    /// The number of all leases.
+    /// The total number of leases that this instance holds.
     pub(super) leases_held: usize,
     /// The records whose requests this instance forwards.
     pub(super) writers: Vec<Writer>,
     pub(super) operations: Operations,
-    /// The last two minutes, by second: requests applied, rejected, and failed; median and p99 in
-    /// milliseconds.
+    /// One row per second for the last two minutes. Each has the rates of applied, rejected and
+    /// failed requests, followed by the median and p99 latency in milliseconds.
     #[schema(value_type = Vec<Vec<f64>>)]
     pub(super) history: Vec<[f64; 5]>,
-    /// The state of the demo. Null in a service.
+    /// The state of the demo, or null outside `stock demo`.
     pub(in crate::service) demo: Value,
-    /// Reads by cache level. Null without a cache.
+    /// Reads by cache level, or null if there is no cache.
     pub(super) cache: Option<Vec<Cache>>,
     /// Null if every request has its own transaction.
     pub(super) batches: Option<Batches>,
-    /// The busiest records of this instance, with their present levels and their SKUs.
+    /// This instance's busiest records, with their current levels and SKUs.
     pub(super) records: Vec<Record>,
     /// The same records as this instance last saw them. `records` is filled from them when a
     /// client asks.
@@ -60,28 +60,28 @@ pub(in crate::service) struct Snapshot {
 pub(in crate::service) struct Lease {
     /// The locked keys.
     pub(super) resource: String,
-    /// Its fencing token.
+    /// The lease's fencing token.
     pub(super) fence: u64,
     pub(super) remaining_ms: u64,
 }
 
-/// A busy record, and the other instance that writes it for this one.
+/// A busy record whose requests this instance forwards to the writer.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Writer {
     /// The lock key of the record.
     pub(super) resource: String,
-    /// Where the instance listens.
+    /// The writer's address.
     #[schema(example = "10.0.0.7:8080")]
     pub(super) address: String,
 }
 
-/// Rates and latencies of the last five seconds.
+/// Rates per second and latencies, over the last five seconds.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Operations {
     /// Requests that were applied.
     pub(super) per_second: f64,
-    /// Requests that were rejected with a status below 500, for example because units were
-    /// missing.
+    /// Requests that were rejected with a status below 500, for example because of insufficient
+    /// stock.
     pub(super) refused_per_second: f64,
     /// Requests that failed.
     pub(super) failed_per_second: f64,
@@ -98,11 +98,11 @@ pub(in crate::service) struct Operations {
 pub(in crate::service) struct Cache {
     /// local, redis or database.
     pub(super) level: &'static str,
-    /// The number of all reads.
+    /// The total number of reads that this level has served.
     pub(super) reads: f64,
     /// Reads per second, averaged over the last five seconds.
     pub(super) per_second: f64,
-    /// Its share of all reads, 0 to 1.
+    /// This level's share of all reads, from 0 to 1.
     pub(super) rate: f64,
 }
 
@@ -110,6 +110,6 @@ pub(in crate::service) struct Cache {
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Batches {
     pub(super) transactions_per_second: f64,
-    /// The average of the last second.
+    /// The average over the last five seconds.
     pub(super) requests_per_transaction: f64,
 }

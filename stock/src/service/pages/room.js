@@ -16,7 +16,7 @@ const WORDS = { up: "votes", hung: "no response", down: "no connection", not_vot
 const ACTIONS = {
   freeze: "The node stops responding, as if its network had failed",
   unfreeze: "The node responds again",
-  kill: "The node ends, as if its machine had failed",
+  kill: "The node stops, as if its machine had failed",
   restart: "The node starts again without its data",
 };
 
@@ -81,7 +81,7 @@ function nodes(room) {
   const [voting, all, needed] = votes(room);
   $("locks").hidden = room.repository === "row-lock";
   show($("nodes-kind"), room.nodes_are_in_process ? "In-process lock nodes" : "Lock nodes");
-  show($("quorum"), `${voting} of ${all} vote${voting < needed ? `, ${needed} are needed: changes go on under row locks` : ""}`);
+  show($("quorum"), `${voting} of ${all} vote${voting < needed ? `, ${needed} are needed: changes continue under row locks` : ""}`);
   $("quorum").className = voting < needed ? "bad" : "";
   room.nodes.forEach((node, index) => card(node, index, room.nodes_can_be_hurt));
   while ($("nodes").children.length > all) $("nodes").lastChild.remove();
@@ -131,7 +131,7 @@ function tiles({ operations, batches, leases_held, demo: sale }) {
     ["rejected/s", number(operations.refused_per_second)],
     ["failed/s", number(operations.failed_per_second), operations.failed_per_second > 0 ? "alert" : ""],
     ["reads/s", number(operations.reads_per_second)],
-    sale ? ["transactions/s", number(batches?.transactions_per_second ?? operations.per_second)] : ["locks held", number(leases_held)],
+    sale ? ["transactions/s", number(batches?.transactions_per_second ?? operations.per_second)] : ["leases held", number(leases_held)],
     ["requests per transaction", number(batches?.requests_per_transaction ?? 1)],
   ];
   const tile = ([name, value, kind = ""]) => el("div", { class: kind }, el("dt", {}, name), el("dd", {}, value));
@@ -191,14 +191,14 @@ function cache(levels) {
 }
 
 function records(seen) {
-  if (seen.length === 0) return show($("records"), empty(8, "This instance has had no request for a record since its start."));
+  if (seen.length === 0) return show($("records"), empty(8, "No record has been requested since this instance started."));
   const row = (record) => {
     const whole = Math.max(1, record.stock);
     const part = (value, hue) => el("i", { hue, "width%": ((value / whole) * 100).toFixed(2) });
     const stack = el("div", { class: "stack", title: "sold, unpaid, left" },
       part(record.reserved_stock, "--violet"), part(record.locked_stock, "--gold"), part(record.available_stock, "--green"));
     const figures = [record.reserved_stock, record.locked_stock, record.available_stock, record.stock, record.version];
-    const names = ["sold", "unpaid", "left", "in stock", "version"];
+    const names = ["sold", "unpaid", "left", "on hand", "version"];
     return el("tr", {}, el("td", { class: "text whole" }, el("a", { href: recordAddress(record) }, nameOf(record))),
       el("td", { "data-name": "warehouse" }, String(record.warehouse_id)), el("td", { class: "whole" }, stack),
       ...figures.map((figure, index) => el("td", { class: "number", "data-name": names[index] }, number(figure))));
@@ -211,11 +211,11 @@ function records(seen) {
 
 function leases({ leases: seen, leases_held, writers = [] }) {
   show($("held"), `${number(leases_held)} held by this instance${leases_held > seen.length ? `, ${seen.length} shown` : ""}`);
-  if (seen.length + writers.length === 0) return show($("leases"), empty(4, "No lock is held now."));
+  if (seen.length + writers.length === 0) return show($("leases"), empty(4, "This instance holds no leases right now."));
   const row = ({ resource, fence, remaining_ms }) => el("tr", {}, el("td", { class: "whole name" }, resource),
     el("td", { "data-name": "writer" }, "this instance"),
     el("td", { class: "number", "data-name": "fencing token" }, String(fence)),
-    el("td", { class: "number", "data-name": "lease ends in" }, millis(remaining_ms)));
+    el("td", { class: "number", "data-name": "expires in" }, millis(remaining_ms)));
   const forwarded = ({ resource, address }) => el("tr", {}, el("td", { class: "whole name" }, resource),
     el("td", { colspan: "3", "data-name": "writer" }, address));
   show($("leases"), ...seen.map(row), ...writers.map(forwarded));
@@ -282,7 +282,7 @@ async function follow() {
       const signal = connection.signal;
       const answer = await fetch("/v1/room/stream", { headers: authorization(), cache: "no-store", signal });
       if (answer.status === 401) return ask(sessionStorage.getItem(TOKEN) === null ? "" : "Wrong token");
-      if (answer.status === 403) return ask("This token has neither the scope monitor nor admin");
+      if (answer.status === 403) return ask("This page needs a token with the monitor or admin scope");
       why = answer.status === 503 ? "busy, retrying" : "disconnected, retrying";
       if (answer.ok) {
         pause = 250;

@@ -28,13 +28,13 @@ impl Code {
     pub(in crate::service) const FORBIDDEN: Self = Self {
         name: "forbidden",
         status: 403,
-        meaning: "the scope of the token does not allow the request",
+        meaning: "the token's scope does not allow this request",
     };
 
     pub(in crate::service) const LIMIT_EXCEEDED: Self = Self {
         name: "limit_exceeded",
         status: 409,
-        meaning: "the customer would have more units of the product than the limit allows",
+        meaning: "the customer would exceed the product's purchase limit",
     };
 
     of_library! {
@@ -91,7 +91,7 @@ impl PartialSchema for Code {
     fn schema() -> RefOr<Schema> {
         ObjectBuilder::new()
             .schema_type(Type::String)
-            .description(Some("Names a kind of error. The names never change."))
+            .description(Some("Identifies the kind of error. Codes never change."))
             .enum_values(Some(Self::all().into_iter().map(|code| code.name)))
             .examples([LibraryCode::InsufficientStock.name()])
             .into()

@@ -5,26 +5,26 @@ use utoipa::ToSchema;
 
 use crate::inventory::OrderTotals;
 
-/// What has become of all units of an order. The five totals are null once an older release has
-/// changed a hold.
+/// What happened to all of an order's units. The five totals are null if an older release has
+/// changed one of its holds.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = OrderTotals)]
 pub(super) struct Totals {
-    /// Units that are ordered and not paid yet.
+    /// Units that are ordered but not yet paid for.
     locked: u64,
-    /// Units that are paid and not shipped yet.
+    /// Units that are paid for but not yet shipped.
     reserved: u64,
-    /// The total of `deduct`.
+    /// The total number of units shipped with `deduct`.
     shipped: Option<u64>,
-    /// The total of units that were unlocked, cancelled before their payment, or taken out of the
+    /// The total number of units that were unlocked, cancelled before payment, or removed from the
     /// cart.
     cancelled: Option<u64>,
-    /// The total of units that were released, or cancelled after their payment.
+    /// The total number of units that were released, or cancelled after payment.
     refunded: Option<u64>,
-    /// The total of expired units, including those that were locked again.
+    /// The total number of units that expired, including any that were locked again.
     #[schema(example = 0)]
     expired: Option<u64>,
-    /// The total of `return`.
+    /// The total number of units restocked with `return`.
     returned: Option<u64>,
 }
 

@@ -97,7 +97,7 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     }
     if guard.tokens.is_empty() && !is_known_origin(guard, request.headers(), &authority) {
         let detail =
-            "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
+            "requests from other websites are rejected; add trusted origins to STOCK_ORIGINS";
         return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
     }
     // Serve the web pages without a token. They contain no data, and ask the user for a token
@@ -106,11 +106,12 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
         return Ok(None);
     }
     let Some(token) = bearer_token(request.headers()) else {
-        let detail = "the header `Authorization: Bearer …` with the token is needed";
+        let detail = "the request has no token; send one as `Authorization: Bearer …`";
         return Err(Problem::new(Code::UNAUTHORIZED, detail));
     };
     let Some(scope) = scope_of(&guard.tokens, token) else {
-        let detail = "the token is wrong or outdated: this instance has it neither in STOCK_TOKENS nor as STOCK_API_TOKEN";
+        let detail = "the token is wrong or outdated: it matches neither STOCK_TOKENS nor \
+                      STOCK_API_TOKEN on this instance";
         return Err(Problem::new(Code::UNAUTHORIZED, detail));
     };
     scope::check_route(scope, request)?;
@@ -123,7 +124,7 @@ fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let rejected = || {
         Problem::new(
             Code::MISDIRECTED_REQUEST,
-            "exactly one Host header is needed",
+            "the request needs exactly one Host header",
         )
     };
     let mut hosts = headers.get_all(HOST).iter();

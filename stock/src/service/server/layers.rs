@@ -78,7 +78,7 @@ impl Front {
         match AssertUnwindSafe(handler).catch_unwind().await {
             Ok(response) => problem::to_problem(response),
             Err(_) => {
-                tracing::error!(target: LOG_TARGET, "a request panicked");
+                tracing::error!(target: LOG_TARGET, "a request handler panicked");
                 Problem::internal().into_response()
             }
         }
@@ -185,7 +185,7 @@ impl RequestLog {
         if tracing::enabled!(target: LOG_TARGET, Level::INFO) {
             self.span.record("status", status).record("code", code);
             let _entered = self.span.enter();
-            tracing::info!(target: LOG_TARGET, micros = took.as_micros(), "answered");
+            tracing::info!(target: LOG_TARGET, micros = took.as_micros(), "request completed");
         }
         let route = self.route.as_ref().map(MatchedPath::as_str);
         meters.count_response(&self.method, route, status, code, took);

@@ -71,7 +71,7 @@ impl Listener {
     pub(in crate::service) async fn accept(&mut self) -> Infallible {
         loop {
             if let Err(error) = self.accept_one().await {
-                tracing::warn!(error = %chain(&error), "a connection cannot be accepted");
+                tracing::warn!(error = %chain(&error), "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
@@ -140,7 +140,7 @@ pub(in crate::service) fn acceptor(files: &TlsFiles) -> anyhow::Result<TlsAccept
     let certificates: Vec<_> = certificates.with_context(|| path.display().to_string())?;
     anyhow::ensure!(
         !certificates.is_empty(),
-        "{}: the file has no certificate",
+        "{}: the file contains no certificate",
         path.display()
     );
     let key = PrivateKeyDer::from_pem_file(&files.key)

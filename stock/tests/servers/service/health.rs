@@ -27,7 +27,8 @@ async fn an_instance_that_loses_its_lock_quorum_stays_ready_but_reports_degraded
     nodes[0].pause().await.unwrap();
     client.until_readyz_contains(r#""voting":2"#).await;
     nodes[1].kill().await.unwrap();
-    let problem = r#""problems":["changes take no leases: 1 of 3 lock nodes vote, the quorum is 2"#;
+    let problem =
+        r#""problems":["changes run without leases: 1 of 3 lock nodes vote, the quorum is 2"#;
     assert_eq!(
         client.until_readyz_contains(problem).await.ok()["status"],
         "degraded"
@@ -80,14 +81,14 @@ async fn readiness_is_degraded_while_most_lock_nodes_are_out_of_memory() {
     limit_memory("1").await;
     let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
     let degraded = client
-        .until_readyz_contains("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0")
+        .until_readyz_contains("1 of 3 lock nodes vote, the quorum is 2; not responding: 0")
         .await;
     assert_eq!(degraded.ok()["status"], "degraded");
     limit_memory("0").await;
     client.until_readyz_contains(READY).await;
     limit_memory("1").await;
     let degraded = client
-        .until_readyz_contains(r#""problems":["changes take no leases: 1 of 3 lock nodes vote"#)
+        .until_readyz_contains(r#""problems":["changes run without leases: 1 of 3 lock nodes vote"#)
         .await;
     assert_eq!(degraded.ok()["status"], "degraded");
 }
@@ -123,10 +124,10 @@ async fn readiness_shows_component_states_but_no_addresses_or_error_texts() {
     server.kill().await.unwrap();
     nodes[0].kill().await.unwrap();
     let locks =
-        "; changes take no leases: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";
+        "; changes run without leases: 0 of 1 lock nodes vote, the quorum is 1; not responding: 1";
     // The error for a dead server depends on whether a connection was open.
-    let expected =
-        ["store_unavailable", "no answer"].map(|state| json!(format!("database: {state}{locks}")));
+    let expected = ["store_unavailable", "no response"]
+        .map(|state| json!(format!("database: {state}{locks}")));
     let detail = async || client.get("/readyz").await.body["detail"].clone();
     eventually(async || expected.contains(&detail().await)).await;
 }

@@ -105,6 +105,6 @@ async fn the_documented_rust_log_filter_logs_a_rejected_order() {
     let shop = Shop::open().await;
     let instance = instance(&shop, &[("RUST_LOG", filter)]).await;
     order(&instance, &["HAT"]).await;
-    let line = logged(&instance, "answered").await;
+    let line = logged(&instance, "request completed").await;
     assert_eq!(line["span"]["code"], "not_found", "{line}");
 }

@@ -332,7 +332,7 @@ async fn the_json_log_has_the_status_and_error_code_of_a_request() {
     let answered = loop {
         let line = service.logged("", PATIENCE).await.unwrap();
         let line: Value = serde_json::from_str(&line).unwrap();
-        if line["fields"]["message"] == "answered" {
+        if line["fields"]["message"] == "request completed" {
             break line;
         }
     };

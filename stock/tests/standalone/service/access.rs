@@ -24,7 +24,7 @@ async fn with_a_token_set_probes_and_docs_stay_open_and_other_routes_return_401(
         let refused = client.get(path).await;
         refused.is_problem(401, "unauthorized");
         assert_eq!(refused.headers["www-authenticate"], "Bearer");
-        refused.has_detail("the header `Authorization: Bearer …`");
+        refused.has_detail("send one as `Authorization: Bearer …`");
     }
     client
         .put("/v1/stocks/1/0", json!({"product_id": 1, "stock": 1}))

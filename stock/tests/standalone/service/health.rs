@@ -40,7 +40,7 @@ async fn an_instance_on_a_newer_schema_stays_ready_and_reports_degraded() {
         .ok();
     assert_eq!(
         ready["problems"],
-        json!(["a newer version has migrated the database: update this instance"])
+        json!(["a newer version has migrated the database; upgrade this instance"])
     );
     assert!(figures().await.contains("\nstock_schema_is_newer 1\n"));
     client.make(1, 5).await;

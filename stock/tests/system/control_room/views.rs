@@ -101,7 +101,7 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
     );
     assert_has(&search(&browser, "43").await, "Order 43");
     let shoes = search(&browser, "SHOE-5").await;
-    assert_has(&shoes, "SKU SHOE-5 0 55 0 0 55 SKUs that begin with SHOE-5");
+    assert_has(&shoes, "SKU SHOE-5 0 55 0 0 55 SKUs that start with SHOE-5");
     assert_has(&shoes, "SHOE-59 0 109 0 0 109");
     assert!(!shoes.contains("SHOE-4"), "{shoes}");
     search(&browser, "SHO").await;
@@ -275,7 +275,7 @@ async fn a_control_room_deep_link_opens_its_view_after_login() {
         .await;
     assert_has(
         &view(&browser, "All records").await,
-        "The database has no record yet",
+        "There are no records yet",
     );
     browser.close().await;
 }

@@ -130,7 +130,7 @@ impl Reading {
         }
         if self.head.has_gone_back_since(&after) {
             return Err(gone(
-                "the database was restored or has lost changes since the cursor was made",
+                "the database was restored or has lost changes since the cursor was issued",
             ));
         }
         let page = self.page(after).await;

@@ -61,7 +61,7 @@ fn document(status: u16) -> Documented {
     match status {
         503 => response.header(
             "retry-after",
-            header(Type::Integer, "After how many seconds to try again"),
+            header(Type::Integer, "How many seconds to wait before retrying"),
         ),
         401 => response.header("www-authenticate", header(Type::String, "Always `Bearer`")),
         _ => response,

@@ -81,7 +81,7 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
     let media_type = content_type.split(';').next().unwrap_or_default().trim();
     let subtype = media_type.strip_prefix("application/");
     if !subtype.is_some_and(|subtype| subtype == "json" || subtype.ends_with("+json")) {
-        let detail = "the header `Content-Type: application/json` is needed";
+        let detail = "the request needs a `Content-Type: application/json` header";
         return Err(Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail));
     }
     let encodings = text(CONTENT_ENCODING);
@@ -96,7 +96,7 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
 /// each.
 async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let too_large = || {
-        let detail = format!("the body has more than {limit} bytes");
+        let detail = format!("the body exceeds the limit of {limit} bytes");
         Problem::new(Code::PAYLOAD_TOO_LARGE, detail)
     };
     let announced = request.headers().get(CONTENT_LENGTH);
@@ -109,7 +109,7 @@ async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let mut bytes = Vec::new();
     while let Some(part) = parts.next().await {
         let part = part.map_err(|error| {
-            let detail = format!("the body cannot be read: {error}");
+            let detail = format!("failed to read the body: {error}");
             Problem::new(Code::INVALID_JSON, detail)
         })?;
         if bytes.len() + part.len() > limit {

@@ -17,8 +17,8 @@ pub(super) const HEADER: HeaderName = HeaderName::from_static("idempotency-key")
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "only described")]
 pub(in crate::service::api) struct IdempotencyKey {
-    /// The request id, unless it is in the body. Quotes are a part of it, unless the body has the
-    /// same id without them.
+    /// An alternative to `request_id` in the body. Any quotes count as part of the id, unless the
+    /// body has the same id without them.
     #[param(
         rename = "idempotency-key",
         min_length = 1,
@@ -52,11 +52,11 @@ impl SentKeys {
         let differ = |(body, header)| !is_key_of(body, header);
         if self.0.len() > 1 || body.zip(header).is_some_and(differ) {
             return Err(Problem::invalid(
-                "`request_id` and the header `Idempotency-Key` have different ids",
+                "`request_id` and the `Idempotency-Key` header have different ids",
             ));
         }
         let id = body.or(header).ok_or_else(|| {
-            Problem::invalid("a `request_id` is needed, or the header `Idempotency-Key`")
+            Problem::invalid("the request needs a `request_id` or an `Idempotency-Key` header")
         })?;
         Ok(RequestId::new(id)?)
     }

@@ -57,7 +57,7 @@ impl UrlFields {
             return Ok(());
         }
         Err(Problem::invalid(format!(
-            "the URL has {}: fields of the request belong in the JSON body",
+            "the URL has {}; send the request's fields in the JSON body instead",
             misplaced.join(", ")
         )))
     }

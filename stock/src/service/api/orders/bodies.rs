@@ -24,15 +24,15 @@ macro_rules! body {
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
         $(#[$about])*
         pub(super) struct $name {
-            /// Needed here or as the header `Idempotency-Key`. A request with the same id is
-            /// applied only once.
+            /// The idempotency key: each id is applied only once. Required, unless you send an
+            /// `Idempotency-Key` header.
             #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
             request_id: Option<String>,
             $($own)*
-            /// Why the order is changed. The log keeps it.
+            /// The reason for the change, which is stored in the log.
             #[schema(min_length = 1, max_length = 32)]
             reason: Option<String>,
-            /// The number of a document. The log keeps it.
+            /// A document number, which is stored in the log.
             #[schema(min_length = 1, max_length = 64)]
             reference: Option<String>,
         }
@@ -55,29 +55,31 @@ macro_rules! body {
 }
 
 body! {
-    /// The lines of an order.
+    /// A request to lock the lines of an order.
     #[schema(example = json!({"request_id": "order-44-lock", "expires_in": 900, "customer": "drop-7:c17",
         "lines": [{"sku": "TEE-M", "quantity": 2, "limit": 2}, {"sku": "MUG", "quantity": 1}]}))]
     OrderLock {
-        /// Locked in this order.
+        /// The lines, in the order in which to lock them.
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
         lines: Bounded<OrderLineInput>,
-        /// Needed for a `limit`. The first lock of an order fixes its customer, or none. Later
-        /// locks may leave it out. With `replace`, an order without a customer may get one while
-        /// nothing is paid. A number stands for its digits.
+        /// Your id for the customer, required if a line has a `limit`. An order's first lock fixes
+        /// its customer, and later locks may omit it. If the first lock names none, only a lock
+        /// with `replace` can add one, and only while nothing is paid. A number is read as its
+        /// digits.
         #[schema(value_type = Option<String>, min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
         customer: Option<OrderIdInput>,
-        /// Seconds until the units are available again if the order is not paid. At most ten years.
+        /// How many seconds the units stay locked if the order is not paid, up to ten years.
         expires_in: Option<Number>,
-        /// The `keep` of lines that have none.
+        /// The default `keep` for all lines.
         keep: Option<Number>,
-        /// Makes `lines` all that the order has locked. Without it, they are locked in addition.
+        /// If true, `lines` replaces everything that the order had locked. Otherwise the lines are
+        /// locked on top of what it holds.
         replace: Option<bool>,
     }
 }
 
 body! {
-    /// The end of an order.
+    /// A request to cancel an order.
     #[schema(example = json!({"request_id": "order-44-cancel"}))]
     OrderCancellation {}
 }
@@ -86,14 +88,14 @@ body! {
     /// A request that moves the units of an order.
     #[schema(example = json!({"request_id": "order-44-paid"}))]
     OrderMove {
-        /// Moves just these units. Without lines, the request moves all units of the order.
+        /// The units to move. If you omit this field, the request moves all the order's units.
         #[schema(value_type = Option<Vec<OrderLineInput>>, min_items = 1, max_items = 500)]
         lines: Option<Bounded<OrderLineInput>>,
     }
 }
 
 body! {
-    /// Shipped units that came back.
+    /// A request to restock shipped units.
     #[schema(example = json!({"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}))]
     OrderReturn {
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
@@ -102,10 +104,10 @@ body! {
 }
 
 body! {
-    /// The new time of an order.
+    /// A request to change when an order expires.
     #[schema(example = json!({"request_id": "order-44-extend", "expires_in": 600}))]
     OrderExtension {
-        /// Seconds from now until the locked units are available again. At most ten years.
+        /// How many seconds from now the locked units expire, up to ten years.
         expires_in: Number,
     }
 }
@@ -168,20 +170,21 @@ pub(super) struct OrderLineInput {
     sku: Option<String>,
     #[schema(value_type = Option<IdInput>)]
     variant_id: Option<Number>,
-    /// A lock takes warehouse 0 by default. Other requests take from all holds of the variant, the
+    /// By default, a lock uses warehouse 0, while other requests draw on all the variant's holds,
     /// lowest warehouse first.
     #[schema(value_type = Option<IdInput>)]
     warehouse_id: Option<Number>,
-    /// Instead of `warehouse_id`: the first of these warehouses that has the whole quantity gets
-    /// the hold.
+    /// A list to use instead of `warehouse_id`. A lock picks the first warehouse that has the
+    /// whole quantity.
     #[schema(value_type = Option<Vec<IdInput>>, min_items = 1, max_items = 16)]
     warehouse_ids: Option<Bounded<Warehouse>>,
     /// Number of units.
     quantity: Number,
-    /// The line is rejected, or its warehouse is passed over, if fewer units would stay available.
+    /// Skips a warehouse, or rejects the line, if locking would leave fewer than this many units
+    /// available.
     keep: Option<Number>,
-    /// Only counts in a lock: the most units of the product that the customer may have, over all
-    /// orders.
+    /// The most units of the product that the customer may have across all orders. Only a lock
+    /// reads it.
     limit: Option<Number>,
 }
 

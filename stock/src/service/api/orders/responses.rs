@@ -13,11 +13,11 @@ use crate::service::api::response::{Records, moment};
 #[schema(as = Order)]
 pub(super) struct OrderBody {
     order_id: String,
-    /// The customer that the first lock has named.
+    /// The customer named in the order's first lock.
     customer: Option<String>,
-    /// One for each record, sorted by variant and warehouse.
+    /// One line per record, sorted by variant and warehouse.
     lines: Vec<OrderLineStatus>,
-    /// Only if more lines follow: the `cursor` of the next page.
+    /// The `cursor` for the next page. Present only if there are more lines.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     next_cursor: Option<u64>,
@@ -34,31 +34,31 @@ impl OrderBody {
     }
 }
 
-/// What has become of an order's units of one record. The five totals are null once an older
-/// release has changed the hold.
+/// What happened to an order's units of one record. The five totals are null if an older release
+/// has changed the hold.
 #[derive(Debug, Serialize, ToSchema)]
 struct OrderLineStatus {
     /// Null if the variant has no SKU.
     sku: Option<String>,
     variant_id: u64,
     warehouse_id: u64,
-    /// Units that are ordered and not paid yet.
+    /// Units that are ordered but not yet paid for.
     locked: u64,
-    /// Units that are paid and not shipped yet.
+    /// Units that are paid for but not yet shipped.
     reserved: u64,
-    /// When the locked units become available again, by the database's clock. Null: never.
+    /// When the locked units expire, by the database's clock, or null if they never do.
     #[schema(format = DateTime)]
     expires_at: Option<String>,
-    /// The total of `deduct`.
+    /// The total number of units shipped with `deduct`.
     shipped: Option<u64>,
-    /// The total of `unlock`.
+    /// The total number of units freed by `unlock`.
     cancelled: Option<u64>,
-    /// The total of `release`.
+    /// The total number of units freed by `release`.
     refunded: Option<u64>,
-    /// The total of expired units, including those that were locked again.
+    /// The total number of units that expired, including any that were locked again.
     #[schema(example = 0)]
     expired: Option<u64>,
-    /// The total of `return`.
+    /// The total number of units restocked with `return`.
     returned: Option<u64>,
 }
 
@@ -80,18 +80,18 @@ impl From<LineStatus> for OrderLineStatus {
     }
 }
 
-/// The records after a request for an order, and what a lock has found expired.
+/// The records after a change to an order, and any expired units that a lock found.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct OrderRecords {
     #[serde(flatten)]
     pub(super) records: Records,
-    /// Only if the order has lost units by expiry, and has not locked them again.
+    /// Units that expired and have not been locked again. Present only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub(super) expired: Vec<ExpiredLine>,
 }
 
-/// Units that an order has lost.
+/// Units that an order lost because its hold expired.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct ExpiredLine {
     /// Null if the variant has no SKU.

@@ -79,5 +79,5 @@ export async function get(path, query) {
  * @returns {string}
  */
 export function explain(error) {
-  return error instanceof Refusal ? `The service rejected the request: ${error.message}` : "The service does not respond.";
+  return error instanceof Refusal ? `The service rejected the request: ${error.message}` : "The service is not responding.";
 }

@@ -16,7 +16,7 @@ export function actionButton(path) {
       const answer = await fetch(`/v1/room/${path}/${action}`, { method: "POST", headers: authorization() });
       if (!answer.ok) trouble = `The service rejected "${action}" with status ${answer.status}.`;
     } catch {
-      trouble = `The service did not get "${action}".`;
+      trouble = `Could not send "${action}" to the service.`;
     }
     byId("trouble").textContent = trouble;
   });

@@ -42,7 +42,7 @@ export function levelChart(entries, width) {
   const { span, shares } = positions(entries);
   const x = (/** @type {number} */ index) => (index < shares.length ? left + shares[index] * (width - left) * (1 - PRESENT) : width);
   const y = (/** @type {number} */ units) => HEIGHT - BELOW - (units / most) * (HEIGHT - BELOW - ABOVE);
-  const label = `Available, locked and reserved units after ${entries.length} changes. The history has the figures.`;
+  const label = `Available, locked and reserved units after ${entries.length} changes. The history table lists the numbers.`;
   const drawing = svg("svg", { viewBox: `0 0 ${width} ${HEIGHT}`, role: "img", "aria-label": label });
   for (const units of [0, most / 2, most]) {
     drawing.append(svg("line", { class: "grid", x1: left, x2: width, y1: y(units), y2: y(units) }));

@@ -13,7 +13,7 @@ import { figure } from "./parts.js";
 /** @typedef {{text: string, is_over: boolean, sales: Sale[], instances?: State[]}} Demo */
 
 /** @type {Record<State, string>} */
-const WORDS = { writer: "the writer", forwarding: "forwards", up: "runs", down: "killed" };
+const WORDS = { writer: "the writer", forwarding: "forwarding", up: "running", down: "killed" };
 
 /** @type {Record<State, string>} */
 const DETAILS = {
@@ -51,15 +51,15 @@ export function drawDemo(demo, records, lacksQuorum) {
  */
 function troubleOf(states, lacksQuorum) {
   if (states.length === 0) return "";
-  if (states.every((state) => state === "down")) return "All instances are killed. Restart one, and the sale goes on.";
-  if (lacksQuorum) return "Too few lock nodes vote to elect a writer. The sale goes on under row locks, and nothing is oversold.";
+  if (states.every((state) => state === "down")) return "All instances are down. Restart one to continue the sale.";
+  if (lacksQuorum) return "Too few lock nodes vote to elect a writer. The sale continues under row locks, and nothing is oversold.";
   return "";
 }
 
 /** @param {Sale} sale */
 function unprotectedSale(sale) {
   const notes = sale.oversold > 0
-    ? ["all three instances sold the same units", "the database has counted only some of the sales"]
+    ? ["all three instances sold the same units", "the database recorded only some of the sales"]
     : ["each instance overwrites the sales of the others"];
   return card(sale, { sold: sale.sold, unpaid: 0, left: sale.left }, notes);
 }
@@ -75,7 +75,7 @@ function protectedSale(sale, records) {
     ? { sold: record.reserved_stock, unpaid: record.locked_stock, left: record.available_stock }
     : { sold: sale.sold, unpaid: 0, left: sale.left };
   const rest = units.left + units.unpaid > 0 ? `${figure(units.unpaid)} unpaid · ${figure(units.left)} left` : "sold out";
-  return card(sale, units, [rest, `${figure(sale.over_limit)} orders of bots rejected`]);
+  return card(sale, units, [rest, `${figure(sale.over_limit)} bot orders rejected`]);
 }
 
 /**
@@ -112,6 +112,6 @@ function instance(state, index) {
   item.children[2].textContent = DETAILS[state];
   const offered = state === "down"
     ? { action: "restart", title: "The instance starts again" }
-    : { action: "kill", title: "The instance ends, as if its machine had failed" };
+    : { action: "kill", title: "The instance stops, as if its machine had failed" };
   item.querySelectorAll("button").forEach((button) => offer(button, { ...offered, name }));
 }

@@ -23,7 +23,7 @@ const FATES = [
   { field: "expired", name: "Expired", word: "expired" },
 ];
 
-const UNKNOWN = "An older version has changed this order, so the fate of some units is unknown.";
+const UNKNOWN = "An older version has changed this order, so some of its totals are unknown.";
 
 /**
  * Reads all lines of an order, because its sums need them.

@@ -63,7 +63,7 @@ function shares(levels) {
 
 /** @type {import("./table.js").Column<Place>[]} */
 export const PLACE = [
-  { name: "Article", kind: "text whole", cell: (place) => el("a", { href: recordAddress(place) }, nameOf(place)) },
+  { name: "Item", kind: "text whole", cell: (place) => el("a", { href: recordAddress(place) }, nameOf(place)) },
   { name: "Warehouse", cell: (place) => String(place.warehouse_id) },
 ];
 
@@ -73,7 +73,7 @@ export const RECORD_COLUMNS = [
   { name: "Available", kind: "number", cell: (record) => figure(record.available_stock) },
   { name: "Locked", kind: "number", cell: (record) => figure(record.locked_stock) },
   { name: "Reserved", kind: "number", cell: (record) => figure(record.reserved_stock) },
-  { name: "In stock", kind: "number", cell: (record) => figure(record.stock) },
+  { name: "On hand", kind: "number", cell: (record) => figure(record.stock) },
   { name: "Units", kind: "shares", cell: shares },
 ];
 

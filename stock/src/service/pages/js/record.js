@@ -17,7 +17,7 @@ const HISTORY = [
   { name: "Time", kind: "whole", cell: (entry) => localTime(entry.created_at) },
   { name: "Change", cell: describe },
   { name: "Available", kind: "number", cell: (entry) => figure(entry.after.available_stock) },
-  { name: "In stock", kind: "number", cell: (entry) => figure(entry.after.stock) },
+  { name: "On hand", kind: "number", cell: (entry) => figure(entry.after.stock) },
   { name: "Order", kind: "text", cell: (entry) => orderLink(entry.order_id) },
   { name: "Reason", kind: "text", cell: (entry) => entry.reason || "" },
   { name: "Reference", kind: "text", cell: (entry) => entry.reference || "" },
@@ -58,7 +58,7 @@ export async function recordView(variant, warehouse) {
   const draw = () => {
     const shown = [...log.items].reverse();
     const entries = [...overview.filter(({ version }) => version < shown[0].version), ...shown];
-    if (log.items.length === 0) chart.replaceChildren(el("p", { class: "none" }, "The log has no change of this record."));
+    if (log.items.length === 0) chart.replaceChildren(el("p", { class: "none" }, "The log has no changes for this record."));
     else if (chart.clientWidth > 0) chart.replaceChildren(...levelChart(entries, chart.clientWidth));
   };
   // Also called when the chart is first shown. A change of size during the call would count as a loop.
@@ -66,11 +66,11 @@ export async function recordView(variant, warehouse) {
   const levels = STATES.map(({ name, field }) => ({ name, value: figure(record[field]), kind: name }));
   const parts = [
     identity(record),
-    tiles([...levels, { name: "in stock", value: figure(record.stock) }]),
+    tiles([...levels, { name: "on hand", value: figure(record.stock) }]),
     ...unloggedChanges(record, log.items[0]),
     panel("Levels", "as far back as the log goes", chart),
     panel("Open holds", "", table(holds, HOLDS_OF_RECORD, { label: "Open holds", empty: "No order holds units." })),
-    panel("History", "newest first", table(log, HISTORY, { label: "History", empty: "The log has no entry.", grown: draw })),
+    panel("History", "newest first", table(log, HISTORY, { label: "History", empty: "The log has no entries.", grown: draw })),
   ];
   return { title: nameOf(record), parts };
 }
@@ -83,7 +83,7 @@ export async function recordView(variant, warehouse) {
 function unloggedChanges(record, latest) {
   if (!latest || latest.version > record.version) return [];
   if (STATES.every(({ field }) => latest.after[field] === record[field])) return [];
-  return [el("p", { id: "unlogged", class: "bad" }, "The chart and the history lack the latest changes, which are not in the log. ",
+  return [el("p", { id: "unlogged", class: "bad" }, "The chart and history are missing the latest changes, which are not in the log. ",
     "That happens if a program writes to the table directly, as the demo's unprotected sale does.")];
 }
 

@@ -17,7 +17,7 @@ const records = (query) => listing("/v1/stocks", query);
 
 /** @returns {Promise<View>} */
 export async function allView() {
-  const empty = "The database has no record yet. `stock import` loads them from a file.";
+  const empty = "There are no records yet. Use `stock import` to load them from a file.";
   const all = table(await records({}), RECORD_COLUMNS, { label: "All records", empty });
   return { title: "All records", parts: [el("section", { class: "panel" }, all)] };
 }
@@ -30,7 +30,7 @@ export async function runningOutView(below) {
   const field = el("input", { id: "below", name: "below", type: "number", min: 1, value: below, required: "" });
   const form = el("form", { class: "below", action: "#/running-out" },
     el("label", { for: "below" }, "Fewer available units than"), field, el("button", { type: "submit" }, "Show"));
-  const options = { label: "Running out", empty: "No record has so few." };
+  const options = { label: "Running out", empty: "No records are below this level." };
   const few = table(await records({ available_below: below }), RECORD_COLUMNS, options);
   return { title: "Running out", parts: [el("section", { class: "panel" }, form, few)] };
 }
@@ -53,7 +53,7 @@ export async function searchView(text) {
     isOrder && orderPanel(text),
   ]);
   const parts = panels.flatMap((found) => (found ? [found] : []));
-  const nothing = "No SKU, variant, product or order has this name. The beginning of a SKU is enough, in the same letter case.";
+  const nothing = "No SKU, variant, product or order matches. You can also search for the start of a SKU, which is case-sensitive.";
   return { title: `Search for ${text}`, parts: parts.length > 0 ? parts : [el("p", {}, nothing)] };
 }
 
@@ -72,9 +72,9 @@ async function recordsPanel(label, query) {
  */
 async function prefixPanel(prefix) {
   const found = await records({ sku_prefix: prefix });
-  const label = `SKUs that begin with ${prefix}`;
+  const label = `SKUs that start with ${prefix}`;
   const hasOthers = found.more !== null || found.items.some((record) => record.sku !== prefix);
-  return hasOthers && panel(label, "", table(found, RECORD_COLUMNS, { label, empty: "No other SKU begins so." }));
+  return hasOthers && panel(label, "", table(found, RECORD_COLUMNS, { label, empty: "No other SKU has this prefix." }));
 }
 
 /** @param {string} order */

@@ -65,7 +65,7 @@ export function table(read, columns, { label, empty, grown }) {
     body.append(...read.items.slice(body.children.length).map((item) => row(item, columns)));
     rows.hidden = read.items.length === 0;
     // A page may be empty although later ones are not.
-    none.textContent = rows.hidden ? (read.more ? "None among the records that were read so far." : empty) : "";
+    none.textContent = rows.hidden ? (read.more ? "No matches among the records loaded so far." : empty) : "";
     more.hidden = !read.more;
   };
   more.addEventListener("click", async () => {

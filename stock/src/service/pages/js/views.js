@@ -45,7 +45,7 @@ function decoded(text) {
  */
 function failed(error) {
   if (error instanceof Refusal && error.status === 401) return null;
-  return { title: "Nothing could be read", parts: [el("p", { class: "bad", role: "alert" }, explain(error))] };
+  return { title: "Failed to load this view", parts: [el("p", { class: "bad", role: "alert" }, explain(error))] };
 }
 
 /** @param {{takesFocus: boolean}} options */

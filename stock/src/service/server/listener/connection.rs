@@ -86,9 +86,9 @@ impl Connection {
             // connection is closed.
             biased;
             () = served => {}
-            () = silent => tracing::debug!("a connection without a request was closed"),
+            () = silent => tracing::debug!("closed a connection that sent no request in time"),
             () = self.slots.displaced(&self.activity), if self.slot.is_spare => {
-                tracing::debug!("a spare connection was closed for a newer one");
+                tracing::debug!("closed a spare connection to make room for a newer one");
             }
         }
     }

@@ -28,7 +28,8 @@ pub(in crate::service) fn clients_that_fit(settings: &Settings) -> usize {
             files,
             needed,
             clients = clients.min(settings.clients),
-            "the limit of open files is too low for STOCK_CLIENTS: raise the hard limit, or lower STOCK_CLIENTS"
+            "the open file limit is too low for STOCK_CLIENTS; raise the hard limit, or lower \
+             STOCK_CLIENTS"
         );
     }
     clients.min(settings.clients)

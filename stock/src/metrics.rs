@@ -16,12 +16,12 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 pub use self::figures::Figures;
 
 /// Upper bounds of times, in seconds.
-const SECONDS: [f64; 14] = [
+const DURATION_BUCKETS: [f64; 14] = [
     0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0,
 ];
 
 /// Upper bounds of counts.
-const COUNTS: [f64; 11] = [
+const COUNT_BUCKETS: [f64; 11] = [
     1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1024.0,
 ];
 
@@ -33,15 +33,15 @@ pub fn install() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new();
         let builder = builder
-            .set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &SECONDS)
+            .set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &DURATION_BUCKETS)
             .ok()?;
         let builder = builder
-            .set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNTS)
+            .set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNT_BUCKETS)
             .ok()?;
         builder
             .install_recorder()
             .ok()
-            .inspect(|_| descriptions::describe())
+            .inspect(|_| descriptions::register_help_texts())
     });
 }
 
@@ -71,7 +71,7 @@ pub(crate) async fn run_upkeep() {
 }
 
 /// Reports the version of a service, and that it is no writer yet.
-pub(crate) fn report_start() {
+pub(crate) fn init_service_gauges() {
     gauge!("stock_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     // Register the gauge by adding 0 instead of setting it to 0. In the demo, several instances run
     // in one process and share this gauge, and another instance may already have raised it.

@@ -27,12 +27,12 @@ use axum::middleware::from_fn_with_state;
 use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
 
-use self::app::{App, Shared};
+use self::app::{App, AppState};
 pub(crate) use self::control_room::InstanceCommand;
 pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
-use self::server::layers::{self, Front};
+use self::server::layers::{self, MiddlewareState};
 use self::server::listener::{self, Listener};
 use crate::forwarding::Forwarding;
 use crate::forwarding::advertise::Advertised;
@@ -90,19 +90,19 @@ impl BoundListener {
             .base
             .tls()?
             .as_ref()
-            .map(listener::acceptor)
+            .map(listener::load_acceptor)
             .transpose()?;
         let wanted = settings.base.bind;
-        let rejected =
+        let context =
             || format!("cannot listen on {wanted} (--bind or STOCK_BIND sets the address)");
-        let socket = listener::bind(wanted).with_context(rejected)?;
+        let socket = listener::bind(wanted).with_context(context)?;
         let address = socket
             .local_addr()
             .context("cannot read the listening address")?;
         let scheme = if tls.is_some() { "https" } else { "http" };
-        settings.base.clients = listener::clients_that_fit(&settings.base);
+        settings.base.clients = listener::fit_clients_to_file_limit(&settings.base);
         Ok(Self {
-            advertised: advertised(&settings, address)?,
+            advertised: build_advertisement(&settings, address)?,
             listener: Listener::new(socket, tls, &settings.base),
             address,
             url: format!("{scheme}://{address}"),
@@ -118,22 +118,22 @@ impl BoundListener {
 
     /// Rejects the requests that wait, because the instance will not open.
     pub(crate) async fn abandon(self) {
-        self.listener.routes.reject();
-        self.listener.close(LAST_MOMENT).await;
+        self.listener.routes.reject_waiting();
+        self.listener.close(MIN_GRACE_PERIOD).await;
     }
 
     /// Starts to serve requests.
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
-        metrics::report_start();
+        metrics::init_service_gauges();
         let closing = self.listener.closing.clone();
         let grace = self.settings.base.shutdown_timeout;
         let forwarding = self
             .advertised
-            .and_then(|it| Forwarding::start(&instance, it))
+            .and_then(|advertised| Forwarding::start(&instance, advertised))
             .map(Arc::new);
         let room = ControlRoom::open(instance.clone(), forwarding.clone(), mode, closing.clone());
         let store = instance.store().clone();
-        let app = Arc::new(Shared::new(
+        let app = Arc::new(AppState::new(
             instance,
             forwarding,
             self.settings,
@@ -221,14 +221,14 @@ impl Service {
     /// Responds to `/readyz` with 503 from now on, and returns after `STOCK_DRAIN`. The service
     /// handles all requests until then, so that load balancers have time to notice.
     pub async fn drain(&self) {
-        self.app.leave();
+        self.app.start_draining();
         tokio::time::sleep(self.app.settings.base.drain).await;
     }
 
     /// Accepts no more connections, and finishes requests in flight, for `STOCK_SHUTDOWN_TIMEOUT`
     /// at most. True if no client was cut off. The instance stays open.
     pub async fn close(self) -> bool {
-        self.app.leave();
+        self.app.start_draining();
         self.app.closing.cancel();
         let until = Instant::now() + self.app.settings.base.shutdown_timeout;
         let responded = self.serving.await.unwrap_or(false);
@@ -236,7 +236,7 @@ impl Service {
         // disconnected.
         let left = until
             .saturating_duration_since(Instant::now())
-            .max(LAST_MOMENT);
+            .max(MIN_GRACE_PERIOD);
         self.app.tasks.close();
         let finished = tokio::time::timeout(left, self.app.tasks.wait())
             .await
@@ -253,7 +253,10 @@ impl Service {
 }
 
 /// What other instances need to know of a service at this address. `None` if forwarding is off.
-fn advertised(settings: &ServiceSettings, bound: SocketAddr) -> anyhow::Result<Option<Advertised>> {
+fn build_advertisement(
+    settings: &ServiceSettings,
+    bound: SocketAddr,
+) -> anyhow::Result<Option<Advertised>> {
     let address = match &settings.advertise {
         Some(Advertise::Off) => return Ok(None),
         Some(Advertise::At(address)) => Some(address.clone()),
@@ -270,12 +273,12 @@ fn advertised(settings: &ServiceSettings, bound: SocketAddr) -> anyhow::Result<O
 /// The routes inside their layer.
 fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
     let routes = api::router(mode, !tokens.is_empty()).merge(internal::router());
-    let front = Arc::new(Front::new(app.clone(), tokens));
+    let state = Arc::new(MiddlewareState::new(app.clone(), tokens));
     routes
-        .layer(from_fn_with_state(front, layers::serve))
+        .layer(from_fn_with_state(state, layers::serve))
         .with_state(app)
 }
 
 /// The least time for unfinished changes after the time for connections is over, and for rejections
 /// after a failed start.
-const LAST_MOMENT: Duration = Duration::from_secs(1);
+const MIN_GRACE_PERIOD: Duration = Duration::from_secs(1);

@@ -1,246 +1,246 @@
 //! The description of each metric, for the recorder and for the table in docs/monitoring.md.
 
-struct Metric {
+struct MetricDescription {
     name: &'static str,
-    kind: Kind,
+    kind: MetricKind,
     #[cfg_attr(not(test), expect(dead_code, reason = "only the table shows labels"))]
     labels: &'static str,
     help: &'static str,
 }
 
 #[derive(Debug)]
-enum Kind {
+enum MetricKind {
     Counter,
     Gauge,
     Histogram,
 }
 
-const METRICS: &[Metric] = &[
-    Metric {
+const METRICS: &[MetricDescription] = &[
+    MetricDescription {
         name: "stock_build_info",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "`version`",
         help: "always 1, labelled with this instance's version",
     },
-    Metric {
+    MetricDescription {
         name: "stock_requests_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `done`, `refused`, `failed`",
         help: "write requests, by outcome",
     },
-    Metric {
+    MetricDescription {
         name: "stock_request_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "",
         help: "duration of write requests",
     },
-    Metric {
+    MetricDescription {
         name: "stock_wait_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "`repository`",
         help: "time that requests spent waiting for a row lock or a lease",
     },
-    Metric {
+    MetricDescription {
         name: "stock_batch_requests",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "`repository`",
         help: "requests applied per transaction",
     },
-    Metric {
+    MetricDescription {
         name: "stock_commit_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "`repository`",
         help: "time from sending COMMIT to receiving its response",
     },
-    Metric {
+    MetricDescription {
         name: "stock_conflicts_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`",
         help: "transactions retried after conflicting with another transaction or a duplicate request",
     },
-    Metric {
+    MetricDescription {
         name: "stock_handovers_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`",
         help: "batches that reused the previous batch's lease",
     },
-    Metric {
+    MetricDescription {
         name: "stock_leases_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`, `end`",
         help: "leases that ended with work pending: `yielded` (to give other instances a turn), `stale` (the row had a newer token), or `lost` before a commit",
     },
-    Metric {
+    MetricDescription {
         name: "stock_alone_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`",
         help: "locked rows whose requests were split from a batch to avoid delaying the rest",
     },
-    Metric {
+    MetricDescription {
         name: "stock_settled_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`",
         help: "commits whose outcome was recovered after a lost response",
     },
-    Metric {
+    MetricDescription {
         name: "stock_diverged_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`",
         help: "accepted orders that the database later rejected; see `stock reconcile`",
     },
-    Metric {
+    MetricDescription {
         name: "stock_overloaded_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`repository`",
         help: "requests rejected because too many were already waiting",
     },
-    Metric {
+    MetricDescription {
         name: "stock_is_writer",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "1 if this instance is the writer, else 0; there is no writer unless a record is busy",
     },
-    Metric {
+    MetricDescription {
         name: "stock_forwarded_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`direction`: `sent`, `received`",
         help: "requests forwarded to the writer",
     },
-    Metric {
+    MetricDescription {
         name: "stock_cache_reads_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`level`: `local`, `redis`, `database`",
         help: "reads, by the cache level that served them",
     },
-    Metric {
+    MetricDescription {
         name: "stock_cache_writes_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `written`, `older`, `dropped`",
         help: "records written to Redis, rejected there as outdated, or dropped because too many were waiting",
     },
-    Metric {
+    MetricDescription {
         name: "stock_cache_invalidations_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "",
         help: "cache invalidations received from other instances",
     },
-    Metric {
+    MetricDescription {
         name: "stock_cache_connected",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "1 while Redis responds and messages from other instances arrive, else 0",
     },
-    Metric {
+    MetricDescription {
         name: "stock_database_up",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "`host`",
         help: "1 if this instance can at least read from the database host, else 0",
     },
-    Metric {
+    MetricDescription {
         name: "stock_database_primaries",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "database hosts that accept writes, counting a Galera cluster as one",
     },
-    Metric {
+    MetricDescription {
         name: "stock_database_writable",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "1 if the current host accepts writes, has space and completes commits (SQLite: the file is readable and has space), else 0",
     },
-    Metric {
+    MetricDescription {
         name: "stock_schema_is_newer",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "1 if a newer version has migrated the database, so this instance needs upgrading, else 0",
     },
-    Metric {
+    MetricDescription {
         name: "stock_sweeps_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `done`, `elsewhere`, `failed`",
         help: "sweeps for expired holds; `elsewhere` means it was another instance's turn",
     },
-    Metric {
+    MetricDescription {
         name: "stock_swept_holds_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`outcome`: `expired`, `changed`, `failed`",
         help: "expired holds, by outcome",
     },
-    Metric {
+    MetricDescription {
         name: "stock_http_requests_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`method`, `route`, `status`",
         help: "completed HTTP requests",
     },
-    Metric {
+    MetricDescription {
         name: "stock_http_request_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "`method`, `route`",
         help: "duration of HTTP requests",
     },
-    Metric {
+    MetricDescription {
         name: "stock_http_problems_total",
-        kind: Kind::Counter,
+        kind: MetricKind::Counter,
         labels: "`code`",
         help: "HTTP errors, by error code",
     },
-    Metric {
+    MetricDescription {
         name: "stock_http_requests_in_flight",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "HTTP requests awaiting a response",
     },
-    Metric {
+    MetricDescription {
         name: "stock_http_connections",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "open client connections",
     },
-    Metric {
+    MetricDescription {
         name: "stock_requests_under_way",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "write requests still running, even if their client has disconnected",
     },
-    Metric {
+    MetricDescription {
         name: "stock_tasks",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "tasks in the tokio runtime",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_leases",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "",
         help: "leases that this instance holds",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_node_up",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "`node`",
         help: "1 if the lock node responds, else 0",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_node_votes",
-        kind: Kind::Gauge,
+        kind: MetricKind::Gauge,
         labels: "`node`",
         help: "1 if the lock node votes, else 0",
     },
-    Metric {
+    MetricDescription {
         name: "redlock_node_seconds",
-        kind: Kind::Histogram,
+        kind: MetricKind::Histogram,
         labels: "`node`",
         help: "lock node latency, sampled once per second",
     },
 ];
 
 /// Gives the recorder the help text of each metric.
-pub(super) fn describe() {
+pub(super) fn register_help_texts() {
     for metric in METRICS {
         match metric.kind {
-            Kind::Counter => metrics::describe_counter!(metric.name, metric.help),
-            Kind::Gauge => metrics::describe_gauge!(metric.name, metric.help),
-            Kind::Histogram => metrics::describe_histogram!(metric.name, metric.help),
+            MetricKind::Counter => metrics::describe_counter!(metric.name, metric.help),
+            MetricKind::Gauge => metrics::describe_gauge!(metric.name, metric.help),
+            MetricKind::Histogram => metrics::describe_histogram!(metric.name, metric.help),
         }
     }
 }

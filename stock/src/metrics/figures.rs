@@ -40,7 +40,7 @@ impl Figures {
 
     /// The number of new values of a histogram since `then`, by upper bound. Each value is counted
     /// once. The last bound is infinite.
-    fn buckets(&self, then: &Self, name: &str) -> Vec<(f64, f64)> {
+    fn buckets_since(&self, then: &Self, name: &str) -> Vec<(f64, f64)> {
         let prefix = format!("{name}_bucket{{");
         let bound = |key: &str| {
             let labels = key.strip_prefix(&prefix)?.strip_suffix('}')?;
@@ -69,7 +69,7 @@ impl Figures {
     /// A quantile of the values since `then`, interpolated between the bounds. Zero without values.
     #[must_use]
     pub fn quantile(&self, then: &Self, name: &str, part: f64) -> f64 {
-        let buckets = self.buckets(then, name);
+        let buckets = self.buckets_since(then, name);
         let mut left = part * buckets.iter().map(|(_, count)| count).sum::<f64>();
         let mut lower = 0.0;
         for (upper, count) in buckets {
@@ -102,7 +102,7 @@ mod tests {
         assert!((now.since(&then, "a_total") - 3.0).abs() < 1e-9);
         assert!((now.get("a_total{x=\"1\"}") - 7.0).abs() < 1e-9);
         assert_eq!(
-            now.buckets(&then, "t"),
+            now.buckets_since(&then, "t"),
             [(1.0, 0.0), (2.0, 10.0), (f64::INFINITY, 0.0)]
         );
         assert!((now.quantile(&then, "t", 0.5) - 1.5).abs() < 1e-9);

@@ -33,21 +33,21 @@ use crate::instance::Mode;
 
 /// The routes of the API and of the pages, and the responses to other requests.
 pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
-    let general = description::general(needs_token);
-    let (router, mut description) = described(general, mode).split_for_parts();
-    description::problems::describe(&mut description);
+    let general = description::base_document(needs_token);
+    let (router, mut description) = documented_routes(general, mode).split_for_parts();
+    description::problems::add_error_responses(&mut description);
     let paths = Arc::new(description.paths.clone());
     let reject = async move |route: MatchedPath| {
         problem::method_not_allowed(paths.get_path_item(route.as_str()))
     };
     router
         .merge(pages::router(description::to_json(&description)))
-        .fallback(problem::nothing_here)
+        .fallback(problem::unknown_path)
         .method_not_allowed_fallback(reject)
 }
 
 /// The routes that OpenAPI describes.
-fn described(general: OpenApi, mode: Mode) -> OpenApiRouter<App> {
+fn documented_routes(general: OpenApi, mode: Mode) -> OpenApiRouter<App> {
     OpenApiRouter::with_openapi(general)
         .merge(stocks::router())
         .merge(operations::router())
@@ -67,12 +67,13 @@ mod tests {
         let router = format!("{:?}", router(Mode::Demo, true));
         let paths: Vec<_> = router.split('"').filter(|it| it.starts_with('/')).collect();
         assert!(paths.contains(&"/metrics") && paths.contains(&"/docs"));
-        let described = described(description::general(true), Mode::Demo).into_openapi();
+        let described =
+            documented_routes(description::base_document(true), Mode::Demo).into_openapi();
         for path in paths {
             let is_described = described.paths.paths.contains_key(path);
             let is_fallback = path.contains("__private__axum_fallback");
             assert!(
-                is_described || is_fallback || pages::contains(path),
+                is_described || is_fallback || pages::is_page_path(path),
                 "{path}"
             );
         }

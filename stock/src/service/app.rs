@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::control_room::ControlRoom;
-use super::memory::Allowance;
+use super::memory::MemoryReservation;
 use super::problem::{Code, Problem};
 use super::readiness::Readiness;
 use crate::domain::request::RequestId;
@@ -29,23 +29,23 @@ use crate::inventory::{Error, Inventory};
 use crate::settings::ServiceSettings;
 
 /// How many clients may watch the control room at a time.
-const WATCHERS: usize = 64;
+const MAX_CONTROL_ROOM_STREAMS: usize = 64;
 
 /// An argument of every handler.
-pub(super) type App = Arc<Shared>;
+pub(super) type App = Arc<AppState>;
 
 /// A change's place in the queue, and the memory of its body. The change keeps both if its client
 /// disconnects.
 #[derive(Debug)]
 pub(super) struct WritePermit {
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
     /// `None` for a request without a body.
-    pub(super) memory: Option<Allowance>,
+    pub(super) memory: Option<MemoryReservation>,
 }
 
 /// What all handlers share.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct AppState {
     pub(super) inventory: Inventory,
     /// `None` if the instance neither sends nor takes forwarded requests.
     pub(super) forwarding: Option<Arc<Forwarding>>,
@@ -57,7 +57,7 @@ pub(super) struct Shared {
     /// Changes that continue even if their clients disconnect.
     pub(super) tasks: TaskTracker,
     /// Set before `closing`, so that load balancers send their requests elsewhere.
-    is_leaving: AtomicBool,
+    is_draining: AtomicBool,
     /// Permits for requests that change something.
     writes: Arc<Semaphore>,
     /// Permits for reads. Writes that wait for a lock do not take them.
@@ -65,7 +65,7 @@ pub(super) struct Shared {
     watchers: Arc<Semaphore>,
 }
 
-impl Shared {
+impl AppState {
     pub(super) fn new(
         instance: Arc<Instance>,
         forwarding: Option<Arc<Forwarding>>,
@@ -87,29 +87,29 @@ impl Shared {
             room,
             closing,
             tasks: TaskTracker::new(),
-            is_leaving: AtomicBool::new(false),
+            is_draining: AtomicBool::new(false),
             writes: Arc::new(Semaphore::new(writes)),
             reads: Semaphore::new(settings.base.queue),
-            watchers: Arc::new(Semaphore::new(WATCHERS)),
+            watchers: Arc::new(Semaphore::new(MAX_CONTROL_ROOM_STREAMS)),
             settings,
         }
     }
 
     /// Announces the shutdown to load balancers, and to the instances that forward requests here.
-    pub(super) fn leave(&self) {
+    pub(super) fn start_draining(&self) {
         if let Some(forwarding) = &self.forwarding {
             forwarding.leave();
         }
-        self.is_leaving.store(true, Ordering::Relaxed);
+        self.is_draining.store(true, Ordering::Relaxed);
     }
 
     /// Whether the service shuts down, now or soon.
-    pub(super) fn is_leaving(&self) -> bool {
-        self.is_leaving.load(Ordering::Relaxed)
+    pub(super) fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Relaxed)
     }
 
     /// A permit to watch the control room, kept as long as the client watches.
-    pub(super) fn watch(&self) -> Result<OwnedSemaphorePermit, Problem> {
+    pub(super) fn acquire_stream_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
         self.watchers
             .clone()
             .try_acquire_owned()
@@ -117,13 +117,16 @@ impl Shared {
     }
 
     /// A permit for a change, kept from the first byte of the body until the work is done.
-    pub(super) fn permit_write(&self, memory: Option<Allowance>) -> Result<WritePermit, Problem> {
+    pub(super) fn acquire_write_permit(
+        &self,
+        memory: Option<MemoryReservation>,
+    ) -> Result<WritePermit, Problem> {
         if failpoint::planted("service-queue-unbounded") {
             self.writes.add_permits(1);
         }
-        let place = self.writes.clone().try_acquire_owned();
+        let permit = self.writes.clone().try_acquire_owned();
         Ok(WritePermit {
-            _place: place.map_err(|_| Problem::overloaded())?,
+            _permit: permit.map_err(|_| Problem::overloaded())?,
             memory,
         })
     }
@@ -137,29 +140,29 @@ impl Shared {
             .reads
             .try_acquire()
             .map_err(|_| Problem::overloaded())?;
-        self.in_time(read).await
+        self.with_timeout(read).await
     }
 
     /// Like [`read`](Self::read), for a request that has a permit already.
-    pub(super) async fn in_time<T>(
+    pub(super) async fn with_timeout<T>(
         &self,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
         Ok(timeout(self.settings.base.request_timeout, read)
             .await
-            .map_err(|_| too_slow())??)
+            .map_err(|_| timeout_problem())??)
     }
 
     /// Runs work with the request timeout. The work continues if the client disconnects.
-    pub(super) async fn finish<T: Send + 'static>(
+    pub(super) async fn run_write<T: Send + 'static>(
         &self,
         permit: WritePermit,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
         Ok(self
-            .begin(permit, work)
+            .start_write(permit, work)
             .await
-            .ok_or_else(too_slow)?
+            .ok_or_else(timeout_problem)?
             .map_err(|_| Problem::internal())??)
     }
 
@@ -173,21 +176,21 @@ impl Shared {
     ) -> Result<T, Problem> {
         failpoint::leak();
         let requests = self.room.requests.clone();
-        let began = Instant::now();
+        let started = Instant::now();
         let work = work.inspect(move |answer| {
             requests.count(
                 answer.as_ref().map(T::borrow).map_err(Error::kind),
-                began.elapsed(),
+                started.elapsed(),
             );
         });
-        match self.begin(permit, work).await {
+        match self.start_write(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),
             // Report a panic as an unknown outcome, because it may have happened after the commit.
-            Some(Err(_)) => Err(Problem::unknown(
+            Some(Err(_)) => Err(Problem::outcome_unknown(
                 &id,
                 "the request was interrupted; retry it with the same id",
             )),
-            None => Err(Problem::unknown(
+            None => Err(Problem::outcome_unknown(
                 &id,
                 "the request timed out but is still running; retry it with the same id",
             )),
@@ -195,7 +198,7 @@ impl Shared {
     }
 
     /// `None` after the request timeout. An error if the work has panicked.
-    fn begin<T: Send + 'static>(
+    fn start_write<T: Send + 'static>(
         &self,
         permit: WritePermit,
         work: impl Future<Output = T> + Send + 'static,
@@ -206,7 +209,7 @@ impl Shared {
     }
 }
 
-fn too_slow() -> Problem {
+fn timeout_problem() -> Problem {
     Problem::unavailable(
         Code::TIMEOUT,
         "the request took too long",

@@ -3,8 +3,8 @@
 //!
 //! One task checks the nodes for all open pages, and keeps only the latest results.
 
+mod current_records;
 pub(super) mod nodes;
-mod present;
 mod requests;
 mod snapshot;
 
@@ -17,8 +17,8 @@ use serde_json::Value;
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
+use self::current_records::CurrentRecords;
 use self::nodes::NodeChecks;
-use self::present::PresentRecords;
 pub use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
 use self::snapshot::{Batches, Cache, Lease, Operations, Writer};
@@ -30,25 +30,25 @@ use crate::repository::Level;
 use crate::settings::RepositoryKind;
 
 /// The time between two updates.
-const TICK: Duration = Duration::from_secs(1);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of updates over which rates are calculated.
-const WINDOW: usize = 5;
+const RATE_WINDOW_SAMPLES: usize = 5;
 
 /// The number of updates in the charts.
-const CHARTED: usize = 120;
+const MAX_CHART_SAMPLES: usize = 120;
 
 /// The metric for reads of single records.
-const READS: &str = "stock_http_request_seconds_count{method=\"GET\",route=\"/v1/stocks/{variant_id}/{warehouse_id}\"}";
+const RECORD_READS_METRIC: &str = "stock_http_request_seconds_count{method=\"GET\",route=\"/v1/stocks/{variant_id}/{warehouse_id}\"}";
 
 /// How many leases and records are shown.
-const SHOWN: usize = 50;
+const MAX_ROWS_SHOWN: usize = 50;
 
 /// How many leases are counted at most.
-const COUNTED: usize = 100_000;
+const MAX_LEASES_COUNTED: usize = 100_000;
 
 /// How many commands of visitors may wait.
-const COMMANDS: usize = 16;
+const MAX_QUEUED_COMMANDS: usize = 16;
 
 /// What a visitor asks of the demo's instance with this index.
 #[derive(Debug, Clone, Copy)]
@@ -66,7 +66,7 @@ pub(super) struct ControlRoom {
     pub(super) instance_commands: broadcast::Sender<InstanceCommand>,
     /// Collects the outcomes of requests.
     pub(super) requests: Arc<Requests>,
-    records: Arc<PresentRecords>,
+    records: Arc<CurrentRecords>,
     instance: Arc<Instance>,
 }
 
@@ -79,20 +79,21 @@ impl ControlRoom {
         closing: CancellationToken,
     ) -> Self {
         let requests = Arc::new(Requests::new());
-        let mut observer = Observer::new(instance.clone(), forwarding, requests.clone(), mode);
-        let (sender, snapshots) = watch::channel(Arc::new(observer.snapshot(Value::Null)));
+        let mut sampler =
+            SnapshotSampler::new(instance.clone(), forwarding, requests.clone(), mode);
+        let (sender, snapshots) = watch::channel(Arc::new(sampler.snapshot(Value::Null)));
         let (demo, mut demo_changes) = watch::channel(Value::Null);
         let watching = async move {
-            let mut ticks = tokio::time::interval(TICK);
+            let mut ticks = tokio::time::interval(UPDATE_INTERVAL);
             ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
             loop {
                 tokio::select! {
-                    _ = ticks.tick() => observer.sample(),
+                    _ = ticks.tick() => sampler.sample(),
                     Ok(()) = demo_changes.changed() => {}
                 }
-                observer.nodes.check(&observer.instance.locks().local).await;
+                sampler.nodes.check(&sampler.instance.locks().local).await;
                 sender.send_replace(Arc::new(
-                    observer.snapshot(demo_changes.borrow_and_update().clone()),
+                    sampler.snapshot(demo_changes.borrow_and_update().clone()),
                 ));
             }
         };
@@ -102,7 +103,7 @@ impl ControlRoom {
         Self {
             snapshots,
             demo,
-            instance_commands: broadcast::Sender::new(COMMANDS),
+            instance_commands: broadcast::Sender::new(MAX_QUEUED_COMMANDS),
             requests,
             records: Arc::default(),
             instance,
@@ -110,15 +111,19 @@ impl ControlRoom {
     }
 
     /// Adds the records to a snapshot, for a client.
-    pub(super) async fn complete(&self, snapshot: &Snapshot, inventory: &Inventory) -> Snapshot {
+    pub(super) async fn with_records(
+        &self,
+        snapshot: &Snapshot,
+        inventory: &Inventory,
+    ) -> Snapshot {
         Snapshot {
-            records: self.records.of(&snapshot.busiest, inventory).await,
+            records: self.records.refresh(&snapshot.busiest, inventory).await,
             ..snapshot.clone()
         }
     }
 
     /// How many instances the demo shows.
-    pub(super) fn instances(&self) -> usize {
+    pub(super) fn demo_instance_count(&self) -> usize {
         let demo = self.demo.borrow();
         demo["instances"].as_array().map_or(0, Vec::len)
     }
@@ -130,7 +135,7 @@ impl ControlRoom {
 }
 
 /// Observes the instance, and keeps the figures of the last seconds.
-struct Observer {
+struct SnapshotSampler {
     instance: Arc<Instance>,
     forwarding: Option<Arc<Forwarding>>,
     requests: Arc<Requests>,
@@ -142,7 +147,7 @@ struct Observer {
     charts: VecDeque<[f64; 5]>,
 }
 
-impl Observer {
+impl SnapshotSampler {
     fn new(
         instance: Arc<Instance>,
         forwarding: Option<Arc<Forwarding>>,
@@ -166,7 +171,7 @@ impl Observer {
     fn sample(&mut self) {
         self.history.push_back((Instant::now(), Figures::now()));
         self.history
-            .drain(..self.history.len().saturating_sub(WINDOW + 1));
+            .drain(..self.history.len().saturating_sub(RATE_WINDOW_SAMPLES + 1));
         let now = self.operations();
         let charted = [
             now.per_second,
@@ -178,7 +183,7 @@ impl Observer {
         self.charts
             .push_back(charted.map(|figure| (figure * 100.0).round() / 100.0));
         self.charts
-            .drain(..self.charts.len().saturating_sub(CHARTED));
+            .drain(..self.charts.len().saturating_sub(MAX_CHART_SAMPLES));
     }
 
     fn snapshot(&self, demo: Value) -> Snapshot {
@@ -203,12 +208,12 @@ impl Observer {
             cache: self.cache(),
             batches: self.batches(),
             records: Vec::new(),
-            busiest: self.requests.busiest(SHOWN),
+            busiest: self.requests.busiest(MAX_ROWS_SHOWN),
         }
     }
 
     /// Returns the latest figures, those from `ticks` ticks earlier, and the seconds between them.
-    fn since(&self, ticks: usize) -> (&Figures, &Figures, f64) {
+    fn samples_apart(&self, ticks: usize) -> (&Figures, &Figures, f64) {
         let newest = self.history.len() - 1;
         let (now_at, now) = &self.history[newest];
         let (then_at, then) = &self.history[newest.saturating_sub(ticks)];
@@ -216,7 +221,7 @@ impl Observer {
     }
 
     fn operations(&self) -> Operations {
-        let (now, then, seconds) = self.since(WINDOW);
+        let (now, then, seconds) = self.samples_apart(RATE_WINDOW_SAMPLES);
         let outcome = |outcome| {
             now.since(
                 then,
@@ -227,7 +232,7 @@ impl Observer {
             per_second: outcome("done"),
             refused_per_second: outcome("refused"),
             failed_per_second: outcome("failed"),
-            reads_per_second: now.since(then, READS) / seconds,
+            reads_per_second: now.since(then, RECORD_READS_METRIC) / seconds,
             p50_ms: now.quantile(then, "stock_request_seconds", 0.5) * 1_000.0,
             p99_ms: now.quantile(then, "stock_request_seconds", 0.99) * 1_000.0,
         }
@@ -237,12 +242,13 @@ impl Observer {
     /// writer.
     fn writers(&self) -> Vec<Writer> {
         let forwarding = self.forwarding.as_ref();
-        let Some((forwarding, address)) = forwarding.and_then(|it| Some((it, it.other_writer()?)))
+        let Some((forwarding, address)) =
+            forwarding.and_then(|forwarding| Some((forwarding, forwarding.other_writer()?)))
         else {
             return Vec::new();
         };
         let mut records = forwarding.busy_records();
-        records.truncate(SHOWN);
+        records.truncate(MAX_ROWS_SHOWN);
         records.sort_unstable();
         let shown = records.into_iter().map(|key| Writer {
             resource: key.lock_key(),
@@ -253,20 +259,20 @@ impl Observer {
 
     /// The leases that end first, and the number of all leases.
     fn leases(&self) -> (Vec<Lease>, usize) {
-        let mut held = self.instance.locks().redlock.leases(COUNTED);
+        let mut held = self.instance.locks().redlock.leases(MAX_LEASES_COUNTED);
         held.sort_unstable_by_key(|lease| lease.remaining);
         let count = held.len();
-        let shown = held.into_iter().take(SHOWN).map(|lease| Lease {
+        let shown = held.into_iter().take(MAX_ROWS_SHOWN).map(|lease| Lease {
             resource: lease.keys.join(" "),
             fence: lease.fence.get(),
-            remaining_ms: millis(lease.remaining),
+            remaining_ms: whole_millis(lease.remaining),
         });
         (shown.collect(), count)
     }
 
     fn cache(&self) -> Option<Vec<Cache>> {
         self.instance.cache()?;
-        let (now, then, seconds) = self.since(WINDOW);
+        let (now, then, seconds) = self.samples_apart(RATE_WINDOW_SAMPLES);
         let name = |level: Level| format!("stock_cache_reads_total{{level=\"{}\"}}", level.name());
         let all: f64 = Level::ALL.iter().map(|level| now.get(&name(*level))).sum();
         let level = |level: Level| {
@@ -283,13 +289,17 @@ impl Observer {
     }
 
     fn batches(&self) -> Option<Batches> {
-        const LABEL: &str = "repository=\"redlock\"";
+        const REDLOCK_LABEL: &str = "repository=\"redlock\"";
         if self.instance.kind() != RepositoryKind::Redlock {
             return None;
         }
-        let (now, then, seconds) = self.since(WINDOW);
-        let grown =
-            |part: &str| now.since(then, &format!("stock_batch_requests_{part}{{{LABEL}}}"));
+        let (now, then, seconds) = self.samples_apart(RATE_WINDOW_SAMPLES);
+        let grown = |part: &str| {
+            now.since(
+                then,
+                &format!("stock_batch_requests_{part}{{{REDLOCK_LABEL}}}"),
+            )
+        };
         let transactions = grown("count");
         let requests = grown("sum");
         Some(Batches {
@@ -304,6 +314,6 @@ impl Observer {
 }
 
 /// Whole milliseconds.
-fn millis(time: Duration) -> u64 {
+fn whole_millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

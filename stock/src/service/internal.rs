@@ -15,34 +15,42 @@ use super::problem::{Code, Problem};
 use crate::forwarding::{self, Forwarding};
 
 /// The most bytes of a challenge.
-const MAX_CHALLENGE: usize = 64;
+const MAX_CHALLENGE_BYTES: usize = 64;
 
 pub(super) fn router() -> Router<App> {
     Router::new()
-        .route(forwarding::HELLO, post(hello))
-        .route(forwarding::JOBS, post(jobs))
+        .route(forwarding::HELLO, post(handle_hello))
+        .route(forwarding::JOBS, post(handle_jobs))
 }
 
-async fn hello(State(app): State<App>, headers: HeaderMap, body: Body) -> Result<String, Problem> {
-    let (forwarding, credential) = caller(&app, &headers)?;
-    let challenge = read(&app, body, MAX_CHALLENGE).await?;
+async fn handle_hello(
+    State(app): State<App>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<String, Problem> {
+    let (forwarding, credential) = forwarding_and_credential(&app, &headers)?;
+    let challenge = read_body(&app, body, MAX_CHALLENGE_BYTES).await?;
     let challenge = String::from_utf8_lossy(&challenge);
     let proof = forwarding.receiver.hello(credential, &challenge).await;
-    proof.ok_or_else(no_instance)
+    proof.ok_or_else(not_an_instance_problem)
 }
 
-async fn jobs(State(app): State<App>, headers: HeaderMap, body: Body) -> Result<Vec<u8>, Problem> {
-    let (forwarding, credential) = caller(&app, &headers)?;
+async fn handle_jobs(
+    State(app): State<App>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Vec<u8>, Problem> {
+    let (forwarding, credential) = forwarding_and_credential(&app, &headers)?;
     if !forwarding.receiver.admits(credential).await {
-        return Err(no_instance());
+        return Err(not_an_instance_problem());
     }
-    let message = read(&app, body, forwarding::MAX_MESSAGE).await?;
+    let message = read_body(&app, body, forwarding::MAX_MESSAGE).await?;
     let replies = forwarding.receiver.run(&message).await;
     replies.map_err(|_| Problem::new(Code::INVALID_JSON, "failed to decode the forwarded message"))
 }
 
 /// Returns the credential of a request, if it has one and this instance takes forwarded requests.
-fn caller<'a>(
+fn forwarding_and_credential<'a>(
     app: &'a App,
     headers: &'a HeaderMap,
 ) -> Result<(&'a Arc<Forwarding>, &'a str), Problem> {
@@ -53,16 +61,18 @@ fn caller<'a>(
     app.forwarding
         .as_ref()
         .zip(credential)
-        .ok_or_else(no_instance)
+        .ok_or_else(not_an_instance_problem)
 }
 
-async fn read(app: &App, body: Body, limit: usize) -> Result<Bytes, Problem> {
+async fn read_body(app: &App, body: Body, limit: usize) -> Result<Bytes, Problem> {
     let read = tokio::time::timeout(app.settings.base.request_timeout, to_bytes(body, limit));
     let late = Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time");
-    read.await.map_err(|_| late)?.map_err(|_| no_instance())
+    read.await
+        .map_err(|_| late)?
+        .map_err(|_| not_an_instance_problem())
 }
 
-fn no_instance() -> Problem {
+fn not_an_instance_problem() -> Problem {
     let detail = "this path is only for other instances on the same database";
     Problem::new(Code::UNAUTHORIZED, detail)
 }

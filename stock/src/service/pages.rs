@@ -12,7 +12,7 @@ use super::app::App;
 
 /// The path of each file, and its text. They need no token: the page asks for it before it reads
 /// any data.
-pub(super) const FILES: [(&str, &str); 16] = [
+pub(super) const STATIC_FILES: [(&str, &str); 16] = [
     ("/", include_str!("pages/room.html")),
     ("/room.css", include_str!("pages/room.css")),
     ("/room.js", include_str!("pages/room.js")),
@@ -32,24 +32,24 @@ pub(super) const FILES: [(&str, &str); 16] = [
 ];
 
 /// The page may only load files and data from this service, and no other website may embed it.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+const PAGE_CSP: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// All pages. `description` is the OpenAPI description.
 pub(super) fn router(description: Value) -> Router<App> {
-    control_room().merge(docs(description))
+    static_files_router().merge(docs_router(description))
 }
 
 /// Whether a path belongs to a page, or to the description of the service.
-pub(super) fn contains(path: &str) -> bool {
-    FILES.iter().any(|(file, _)| *file == path)
+pub(super) fn is_page_path(path: &str) -> bool {
+    STATIC_FILES.iter().any(|(file, _)| *file == path)
         || path == "/openapi.json"
         || path == "/docs"
         || path.starts_with("/docs/")
 }
 
 /// `/openapi.json` and `/docs`. The HTML is ours, so that it fits on phones.
-fn docs(description: Value) -> Router<App> {
+fn docs_router(description: Value) -> Router<App> {
     let config = Config::default()
         .validator_url("none")
         .persist_authorization(true)
@@ -64,8 +64,8 @@ fn docs(description: Value) -> Router<App> {
         .route("/docs/index.html", page)
 }
 
-fn control_room() -> Router<App> {
-    FILES
+fn static_files_router() -> Router<App> {
+    STATIC_FILES
         .into_iter()
         .fold(Router::new(), |router, (path, text)| {
             let headers = [
@@ -73,7 +73,7 @@ fn control_room() -> Router<App> {
                 // Make browsers revalidate the file, because it can change with an upgrade of the
                 // program.
                 (CACHE_CONTROL, "no-cache"),
-                (CONTENT_SECURITY_POLICY, POLICY),
+                (CONTENT_SECURITY_POLICY, PAGE_CSP),
             ];
             router.route(path, get(move || async move { (headers, text) }))
         })

@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::PathItem;
 
 pub(super) use self::code::Code;
-use self::detail::shortened;
+use self::detail::shorten_detail;
 use self::totals::Totals;
 use super::record::Record;
 use crate::domain::note::InvalidText;
@@ -145,14 +145,14 @@ impl Problem {
     }
 
     /// The outcome of the request is unknown.
-    pub(super) fn unknown(request_id: &RequestId, detail: impl Into<String>) -> Self {
+    pub(super) fn outcome_unknown(request_id: &RequestId, detail: impl Into<String>) -> Self {
         let mut problem = Self::unavailable(Code::OUTCOME_UNKNOWN, detail, Duration::from_secs(1));
         problem.body.request_id = Some(request_id.to_string());
         problem
     }
 
     /// Names the line that caused the error. The first line is 1.
-    pub(super) fn in_line(mut self, line: usize) -> Self {
+    pub(super) fn with_line(mut self, line: usize) -> Self {
         self.body.detail = format!("line {line}: {}", self.body.detail);
         self.body.line = Some(line);
         self
@@ -183,7 +183,7 @@ impl Problem {
     }
 
     /// Names the record that caused the error, unless one is named already.
-    pub(super) fn about(mut self, key: StockKey) -> Self {
+    pub(super) fn with_record(mut self, key: StockKey) -> Self {
         self.body.variant_id.get_or_insert(key.variant_id.get());
         self.body.warehouse_id.get_or_insert(key.warehouse_id.get());
         self
@@ -196,7 +196,7 @@ impl IntoResponse for Problem {
             mut body,
             retry_after,
         } = self;
-        body.detail = shortened(&body.detail);
+        body.detail = shorten_detail(&body.detail);
         let status = StatusCode::from_u16(body.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let text = serde_json::to_vec(&body).unwrap_or_default();
         let mut response = (status, [(CONTENT_TYPE, MEDIA_TYPE)], text).into_response();
@@ -240,12 +240,12 @@ impl From<Error> for Problem {
                 problem
             }
             ErrorKind::AlreadyExists { record } => {
-                let mut problem = plain().about(record.key);
+                let mut problem = plain().with_record(record.key);
                 problem.body.record = Some((*record).into());
                 problem
             }
             kind @ ErrorKind::LimitExceeded { key, .. } => {
-                Self::new(Code::LIMIT_EXCEEDED, kind.to_string()).about(*key)
+                Self::new(Code::LIMIT_EXCEEDED, kind.to_string()).with_record(*key)
             }
             _ => plain(),
         };
@@ -255,7 +255,7 @@ impl From<Error> for Problem {
             problem.body.detail = format!("{}; {history}", problem.body.detail);
         }
         match error.line() {
-            Some(line) => problem.in_line(line),
+            Some(line) => problem.with_line(line),
             None => problem,
         }
     }
@@ -275,7 +275,7 @@ impl From<RepositoryError> for Problem {
         match error {
             RepositoryError::Rejected(
                 Rejection::Refused { key, .. } | Rejection::NotFound { key },
-            ) => problem.about(key),
+            ) => problem.with_record(key),
             RepositoryError::OutcomeUnknown { request_id, .. }
             | RepositoryError::ResidentUnknown { request_id, .. } => {
                 problem.body.request_id = Some(request_id.to_string());
@@ -287,7 +287,7 @@ impl From<RepositoryError> for Problem {
 }
 
 /// Turns error responses of libraries into problems.
-pub(super) fn to_problem(response: Response) -> Response {
+pub(super) fn errors_to_problems(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
     if !is_error || response.extensions().get::<Code>().is_some() {
@@ -323,7 +323,7 @@ pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
 }
 
 /// The response for an unknown path.
-pub(super) async fn nothing_here() -> Problem {
+pub(super) async fn unknown_path() -> Problem {
     Problem::new(Code::NOT_FOUND, "no such path; /docs lists all paths")
 }
 

@@ -19,24 +19,24 @@ use crate::settings::RepositoryKind;
 use crate::store::grants::{FOR_BACKGROUND, FOR_ORDERS};
 
 /// Time limit for the database and the lock nodes. Orchestrators give a health check one second.
-const TIME_LIMIT: Duration = Duration::from_millis(800);
+const CHECK_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// How long a result is reused.
-const FRESH: Duration = Duration::from_millis(250);
+const REPORT_TTL: Duration = Duration::from_millis(250);
 
 /// Locked for a moment, to check whether the lock nodes grant locks.
-const TRIAL_LOCK: &str = "lock:product_stock:readiness";
+const TRIAL_LOCK_KEY: &str = "lock:product_stock:readiness";
 
 /// The last result.
 #[derive(Debug)]
 pub(super) struct Readiness {
     instance: Arc<Instance>,
-    last: Mutex<Option<(Instant, Condition)>>,
+    last: Mutex<Option<(Instant, ReadinessReport)>>,
 }
 
 /// The state of the parts.
 #[derive(Debug, Clone)]
-pub(super) struct Condition {
+pub(super) struct ReadinessReport {
     /// How many lock nodes vote, and how many are needed.
     pub(super) votes: Option<(usize, usize)>,
     /// Whether a newer version has migrated the database.
@@ -48,16 +48,16 @@ pub(super) struct Condition {
 #[derive(Debug, Clone)]
 pub(super) struct Fault {
     /// The part and its state, for the response.
-    pub(super) why: String,
+    pub(super) summary: String,
     /// The full cause, for the log.
     cause: String,
     pub(super) retry_after: Duration,
-    pub(super) effect: Effect,
+    pub(super) effect: FaultImpact,
 }
 
 /// What a fault means for clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(super) enum FaultImpact {
     /// Requests should go to other instances.
     Fatal,
     NoWrites,
@@ -76,33 +76,31 @@ impl Readiness {
     }
 
     /// The present state of the instance. Concurrent requests share one check.
-    pub(super) async fn check(&self) -> Condition {
+    pub(super) async fn check(&self) -> ReadinessReport {
         let mut last = self.last.lock().await;
-        if let Some((at, condition)) = &*last
-            && at.elapsed() < FRESH
+        if let Some((at, report)) = &*last
+            && at.elapsed() < REPORT_TTL
         {
-            return condition.clone();
+            return report.clone();
         }
-        let had_faults = last
-            .as_ref()
-            .map_or(0, |(_, condition)| condition.faults.len());
-        let condition = check_parts(&self.instance).await;
-        if condition.faults.len() > had_faults {
-            for Fault { cause, effect, .. } in &condition.faults {
+        let previous_fault_count = last.as_ref().map_or(0, |(_, report)| report.faults.len());
+        let report = check_parts(&self.instance).await;
+        if report.faults.len() > previous_fault_count {
+            for Fault { cause, effect, .. } in &report.faults {
                 tracing::warn!(
                     cause,
-                    is_ready = *effect != Effect::Fatal,
+                    is_ready = *effect != FaultImpact::Fatal,
                     "a readiness check failed"
                 );
             }
         }
-        *last = Some((Instant::now(), condition.clone()));
-        condition
+        *last = Some((Instant::now(), report.clone()));
+        report
     }
 }
 
 /// Checks all parts at the same time.
-async fn check_parts(instance: &Instance) -> Condition {
+async fn check_parts(instance: &Instance) -> ReadinessReport {
     let mut is_schema_newer = false;
     let mut missing_grants = Vec::new();
     let schema = async {
@@ -117,15 +115,15 @@ async fn check_parts(instance: &Instance) -> Condition {
         is_schema_newer = schema?;
         Ok(())
     };
-    let database = fault_of("database", instance.store().url(), schema);
+    let database = check_part("database", instance.store().url(), schema);
     let (database, writes, background, levels, locks) = tokio::join!(
         database,
-        writes(instance),
-        background_grants(instance),
-        levels(instance),
-        locks(instance)
+        check_writes(instance),
+        check_background_grants(instance),
+        check_resident_redis(instance),
+        check_lock_nodes(instance)
     );
-    let database = Fault::of_grants(&missing_grants, Effect::Fatal)
+    let database = Fault::from_missing_grants(&missing_grants, FaultImpact::Fatal)
         .or(database)
         .or(writes);
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
@@ -133,7 +131,7 @@ async fn check_parts(instance: &Instance) -> Condition {
         .into_iter()
         .flatten()
         .collect();
-    Condition {
+    ReadinessReport {
         votes,
         is_schema_newer,
         faults,
@@ -142,41 +140,44 @@ async fn check_parts(instance: &Instance) -> Condition {
 
 /// The problem of a database that rejects writes, is full, or finishes no commit. Reads may work
 /// all the same.
-async fn writes(instance: &Instance) -> Option<Fault> {
+async fn check_writes(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
-    match timeout(TIME_LIMIT, store.try_to_write()).await {
-        Ok(Err(error)) => return Some(Fault::of_error("database", store.url(), &error.into())),
+    match timeout(CHECK_TIMEOUT, store.try_to_write()).await {
+        Ok(Err(error)) => return Some(Fault::from_error("database", store.url(), &error.into())),
         Ok(Ok(())) if store.is_full() => {
             return Some(Fault {
-                why: format!("database: {}", Code::StoreFull.name()),
+                summary: format!("database: {}", Code::StoreFull.name()),
                 cause: format!("{}: the latest write failed for lack of space", store.url()),
                 retry_after: Duration::from_secs(1),
-                effect: Effect::NoWrites,
+                effect: FaultImpact::NoWrites,
             });
         }
         Ok(Ok(())) if !store.commits_hang() => return None,
         Ok(Ok(())) | Err(_) => {}
     }
     Some(Fault {
-        why: "database: commits do not finish".to_owned(),
+        summary: "database: commits do not finish".to_owned(),
         cause: format!(
             "{}: commits do not finish in time; the server's disk may be full, the server may have lost its replica or \
              most of its cluster, or a backup may have locked the tables",
             store.url()
         ),
         retry_after: Duration::from_secs(1),
-        effect: Effect::NoWrites,
+        effect: FaultImpact::NoWrites,
     })
 }
 
 /// The missing grants that orders do not need. Errors are left to the check of the schema.
-async fn background_grants(instance: &Instance) -> Option<Fault> {
-    let missing = timeout(TIME_LIMIT, instance.store().missing_grants(FOR_BACKGROUND));
-    Fault::of_grants(&missing.await.ok()?.ok()?, Effect::Limited)
+async fn check_background_grants(instance: &Instance) -> Option<Fault> {
+    let missing = timeout(
+        CHECK_TIMEOUT,
+        instance.store().missing_grants(FOR_BACKGROUND),
+    );
+    Fault::from_missing_grants(&missing.await.ok()?.ok()?, FaultImpact::Limited)
 }
 
 /// The problem of the Redis of resident records, if it has one.
-async fn levels(instance: &Instance) -> Option<Fault> {
+async fn check_resident_redis(instance: &Instance) -> Option<Fault> {
     let resident = instance.resident()?;
     let mut is_full = false;
     let response = async {
@@ -184,40 +185,40 @@ async fn levels(instance: &Instance) -> Option<Fault> {
         is_full = resident.is_full().await;
         Ok(())
     };
-    let silent = fault_of("levels", &"their Redis", response).await;
+    let ping_fault = check_part("levels", &"their Redis", response).await;
     // If Redis is out of memory, report only that writes fail, and not that this instance is
     // unusable. Reads still work. All instances share this Redis, so sending clients to another
     // instance would not help.
     let full = is_full.then(|| Fault {
-        why: "levels: Redis is full".to_owned(),
+        summary: "levels: Redis is full".to_owned(),
         cause: "the Redis of resident records has reached maxmemory and is rejecting orders"
             .to_owned(),
         retry_after: Duration::from_secs(1),
-        effect: Effect::NoWrites,
+        effect: FaultImpact::NoWrites,
     });
-    silent.or(full)
+    ping_fault.or(full)
 }
 
 /// The problem of a part, if it has one.
-async fn fault_of(
+async fn check_part(
     part: &str,
     address: &(dyn Display + Sync),
     response: impl Future<Output = Result<(), RepositoryError>>,
 ) -> Option<Fault> {
-    match timeout(TIME_LIMIT, response).await {
-        Ok(response) => Some(Fault::of_error(part, address, &response.err()?)),
+    match timeout(CHECK_TIMEOUT, response).await {
+        Ok(response) => Some(Fault::from_error(part, address, &response.err()?)),
         Err(_) => Some(Fault {
-            why: format!("{part}: no response"),
+            summary: format!("{part}: no response"),
             cause: format!("{address}: no response"),
             retry_after: Duration::from_secs(1),
-            effect: Effect::Fatal,
+            effect: FaultImpact::Fatal,
         }),
     }
 }
 
 /// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no
 /// lock is needed.
-async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
+async fn check_lock_nodes(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     if instance.kind() != RepositoryKind::Redlock
         || matches!(instance.config().locks, LockSource::None)
     {
@@ -225,62 +226,62 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     }
     let redlock = &instance.locks().redlock;
     let quorum = redlock.votes().quorum();
-    let Some(votes) = redlock.try_votes(TRIAL_LOCK, TIME_LIMIT).await else {
-        let why = "too few lock nodes voted in time".to_owned();
-        return Some(((0, quorum), Some(Fault::of_locks(why, None))));
+    let Some(votes) = redlock.try_votes(TRIAL_LOCK_KEY, CHECK_TIMEOUT).await else {
+        let summary = "too few lock nodes voted in time".to_owned();
+        return Some(((0, quorum), Some(Fault::no_quorum(summary, None))));
     };
     let voting = votes.voting();
     if votes.has_quorum() {
         return Some(((voting, quorum), None));
     }
-    let mut why = format!(
+    let mut summary = format!(
         "{voting} of {} lock nodes vote, the quorum is {quorum}; not responding: {}",
         votes.nodes(),
         votes.silent()
     );
     if votes.rejecting() > 0 {
-        why += &format!("; rejecting locks: {}", votes.rejecting());
+        summary += &format!("; rejecting locks: {}", votes.rejecting());
     }
     let wait = votes.quorum_in();
     if let Some(wait) = wait {
-        why += &format!("; enough will vote in {:.0} s", wait.as_secs_f64().ceil());
+        summary += &format!("; enough will vote in {:.0} s", wait.as_secs_f64().ceil());
     }
-    Some(((voting, quorum), Some(Fault::of_locks(why, wait))))
+    Some(((voting, quorum), Some(Fault::no_quorum(summary, wait))))
 }
 
 impl Fault {
-    fn of_error(part: &str, address: &dyn Display, error: &RepositoryError) -> Self {
+    fn from_error(part: &str, address: &dyn Display, error: &RepositoryError) -> Self {
         let code = error.code();
         let leaves_reads_working = [Code::StoreReadOnly, Code::StoreFull].contains(&code);
         Self {
-            why: format!("{part}: {}", code.name()),
+            summary: format!("{part}: {}", code.name()),
             cause: format!("{address}: {}", chain(error)),
             retry_after: Duration::from_secs(1),
             effect: if leaves_reads_working {
-                Effect::NoWrites
+                FaultImpact::NoWrites
             } else {
-                Effect::Fatal
+                FaultImpact::Fatal
             },
         }
     }
 
     /// `None` if no grant is missing.
-    fn of_grants(missing: &[String], effect: Effect) -> Option<Self> {
-        let why = format!("the database user lacks {}", missing.join(" and "));
+    fn from_missing_grants(missing: &[String], effect: FaultImpact) -> Option<Self> {
+        let summary = format!("the database user lacks {}", missing.join(" and "));
         (!missing.is_empty()).then(|| Self {
-            cause: why.clone(),
-            why,
+            cause: summary.clone(),
+            summary,
             retry_after: Duration::from_secs(1),
             effect,
         })
     }
 
-    fn of_locks(why: String, wait: Option<Duration>) -> Self {
+    fn no_quorum(summary: String, wait: Option<Duration>) -> Self {
         Self {
-            cause: why.clone(),
-            why,
+            cause: summary.clone(),
+            summary,
             retry_after: wait.unwrap_or(Duration::from_secs(1)),
-            effect: Effect::NoLeases,
+            effect: FaultImpact::NoLeases,
         }
     }
 }

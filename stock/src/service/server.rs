@@ -1,9 +1,9 @@
 //! The HTTP server: everything between a socket and a handler.
 //!
 //! Reading order: `listener` (connections), `routes` (before and after the start), `layers` (every
-//! request), `guard` and `scope` (tokens).
+//! request), `access` and `scope` (tokens).
 
-pub(super) mod guard;
+pub(super) mod access;
 pub(super) mod layers;
 pub(super) mod listener;
 mod routes;

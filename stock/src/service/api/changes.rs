@@ -17,8 +17,8 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use self::feed::{Delivery, Feed};
-use super::input::{InQuery, id};
+use self::feed::{Feed, FeedResponse};
+use super::input::{QueryParams, id};
 use super::response::ChangeList;
 use crate::domain::operation::Id;
 use crate::service::app::App;
@@ -26,7 +26,7 @@ use crate::service::problem::Problem;
 use crate::store::feed::ChangeCursor;
 
 /// How long a request waits for changes at most.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+const MAX_POLL_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) fn router() -> OpenApiRouter<App> {
     let feed = Arc::new(Feed::default());
@@ -68,13 +68,13 @@ async fn read_changes(
     State(app): State<App>,
     Extension(feed): Extension<Arc<Feed>>,
     headers: HeaderMap,
-    InQuery(query): InQuery<ChangesQuery>,
+    QueryParams(query): QueryParams<ChangesQuery>,
 ) -> Result<Response, Problem> {
-    let first = if let Some(cursor) = cursor(&headers, &query)? {
-        let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(LONGEST_WAIT);
+    let first = if let Some(cursor) = request_cursor(&headers, &query)? {
+        let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(MAX_POLL_WAIT);
         feed.next(&app, cursor, wait).await?
     } else {
-        feed.newest(&app).await?
+        feed.latest_cursor(&app).await?
     };
     if !accept::prefers_stream(&headers) {
         return Ok(Json(&first.list).into_response());
@@ -84,13 +84,13 @@ async fn read_changes(
         async |(app, feed, cursor)| {
             // End the stream on an error. The client then reconnects, and gets the error as a
             // normal response.
-            let delivery = feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
-            let cursor = delivery.next.clone();
-            (!app.closing.is_cancelled()).then_some((delivery, (app, feed, cursor)))
+            let response = feed.next(&app, cursor, MAX_POLL_WAIT).await.ok()?;
+            let cursor = response.next.clone();
+            (!app.closing.is_cancelled()).then_some((response, (app, feed, cursor)))
         },
     );
-    let event = |delivery: Arc<Delivery>| {
-        let list = &delivery.list;
+    let event = |response: Arc<FeedResponse>| {
+        let list = &response.list;
         Event::default().id(&list.next_cursor).json_data(list)
     };
     Ok(Sse::new(stream::iter([first]).chain(later).map(event))
@@ -100,7 +100,10 @@ async fn read_changes(
 
 /// The cursor of a request. A browser that reconnects repeats its first URL, so the header comes
 /// first.
-fn cursor(headers: &HeaderMap, query: &ChangesQuery) -> Result<Option<ChangeCursor>, Problem> {
+fn request_cursor(
+    headers: &HeaderMap,
+    query: &ChangesQuery,
+) -> Result<Option<ChangeCursor>, Problem> {
     let (name, text) = match (headers.get("last-event-id"), &query.after) {
         (Some(header), _) => ("Last-Event-ID", header.to_str().unwrap_or_default()),
         (None, Some(after)) => ("after", after.as_str()),

@@ -6,8 +6,10 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, Bounded, CheckedInUrl, InPath, LineCount, Listed, RecordPath};
-use super::lines::each_line;
+use super::input::{
+    Body, BodyOnlyFields, BoundedList, LineCount, ListElement, PathParams, RecordPath,
+};
+use super::lines::convert_lines;
 use super::numbers::{IdInput, Number, optional_id};
 use crate::inventory::{self, Created};
 use crate::service::app::App;
@@ -29,7 +31,7 @@ pub(super) struct NewRecord {
 
 impl LineCount for NewRecord {}
 
-impl CheckedInUrl for NewRecord {
+impl BodyOnlyFields for NewRecord {
     const FIELDS: &[&str] = &["product_id", "stock"];
 }
 
@@ -47,14 +49,14 @@ impl CheckedInUrl for NewRecord {
 )]
 pub(super) async fn put_record(
     State(app): State<App>,
-    InPath(record): InPath<RecordPath>,
+    PathParams(record): PathParams<RecordPath>,
     Body(new, permit): Body<NewRecord>,
 ) -> Result<(StatusCode, Json<Record>), Problem> {
     let product_id = new.product_id.id("product_id")?;
     let stock = new.stock.quantity()?;
     let inventory = app.inventory.clone();
     let put = async move { inventory.put(record.key(), product_id, stock).await };
-    Ok(match app.finish(permit, put).await? {
+    Ok(match app.run_write(permit, put).await? {
         Creation::Created(record) => (StatusCode::CREATED, Json(record.into())),
         Creation::Existing(record) => (StatusCode::OK, Json(record.into())),
     })
@@ -66,7 +68,7 @@ pub(super) async fn put_record(
 #[schema(example = json!({"records": [{"sku": "TEE-M", "stock": 10}, {"sku": "TEE-L", "stock": 5}]}))]
 pub(super) struct NewRecords {
     #[schema(value_type = Vec<RecordLine>, min_items = 1, max_items = 1000)]
-    records: Bounded<RecordLine>,
+    records: BoundedList<RecordLine>,
 }
 
 impl LineCount for NewRecords {
@@ -75,7 +77,7 @@ impl LineCount for NewRecords {
     }
 }
 
-impl CheckedInUrl for NewRecords {
+impl BodyOnlyFields for NewRecords {
     const FIELDS: &[&str] = &["variant_id", "warehouse_id", "product_id", "stock"];
 }
 
@@ -100,9 +102,9 @@ pub(super) struct RecordLine {
     stock: Number,
 }
 
-impl Listed for RecordLine {
-    const MOST: usize = inventory::MAX_NEW_RECORDS;
-    const PLURAL: &str = "records";
+impl ListElement for RecordLine {
+    const MAX_COUNT: usize = inventory::MAX_NEW_RECORDS;
+    const PLURAL_NAME: &str = "records";
 }
 
 impl RecordLine {
@@ -137,10 +139,10 @@ pub(super) async fn create_records(
     State(app): State<App>,
     Body(new, permit): Body<NewRecords>,
 ) -> Result<Json<CreatedRecords>, Problem> {
-    let records = each_line(new.records.iter(), RecordLine::record)?;
+    let records = convert_lines(new.records.iter(), RecordLine::record)?;
     let inventory = app.inventory.clone();
     let create = async move { inventory.create_all(records).await };
-    let created = app.finish(permit, create).await?.into_iter();
+    let created = app.run_write(permit, create).await?.into_iter();
     let record = |created: Created| Record::new(created.record, created.sku.as_ref());
     Ok(Json(CreatedRecords {
         records: created.map(record).collect(),

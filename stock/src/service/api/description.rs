@@ -10,20 +10,20 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement
 use crate::service::problem::ProblemBody;
 
 /// The introduction of the description.
-const ABOUT: &str = "Tracks the stock of each item in each warehouse. A unit is either available, \
+const API_INTRODUCTION: &str = "Tracks the stock of each item in each warehouse. A unit is either available, \
     locked for an unpaid order, or reserved for a paid one.\n\nEvery change needs a `request_id`, \
     in the body or as an `Idempotency-Key` header. Retrying is safe: a repeated request changes \
     nothing, and returns the original response. Errors are `application/problem+json` objects \
     with a stable `code`.";
 
 /// What the description says about tokens.
-const TOKEN: &str = "Send `STOCK_API_TOKEN`, or a token from `STOCK_TOKENS`. A `read` token can \
+const TOKEN_DESCRIPTION: &str = "Send `STOCK_API_TOKEN`, or a token from `STOCK_TOKENS`. A `read` token can \
     read and list records, and an `order` token can also read and change orders. A `monitor` \
     token can send any `GET`, and an `admin` token any request.";
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
-    info(title = "stock", description = ABOUT),
+    info(title = "stock", description = API_INTRODUCTION),
     components(schemas(ProblemBody)),
     tags(
         (name = "stocks", description = "Create and read records, and list their changes"),
@@ -38,11 +38,11 @@ struct Description;
 
 /// The general part of the description. It offers a token even if this instance needs none, so that
 /// a client that is generated from it works with every instance.
-pub(super) fn general(needs_token: bool) -> OpenApi {
+pub(super) fn base_document(needs_token: bool) -> OpenApi {
     let mut description = Description::openapi();
     let bearer = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
-        .description(Some(TOKEN));
+        .description(Some(TOKEN_DESCRIPTION));
     let components = description.components.get_or_insert_default();
     components.add_security_scheme("token", SecurityScheme::Http(bearer.build()));
     let mut choices = vec![SecurityRequirement::new("token", Vec::<String>::new())];

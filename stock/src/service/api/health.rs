@@ -14,7 +14,7 @@ use utoipa_axum::routes;
 
 use crate::service::app::App;
 use crate::service::problem::{Code, Problem};
-use crate::service::readiness::{Condition, Effect, Fault};
+use crate::service::readiness::{Fault, FaultImpact, ReadinessReport};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -72,26 +72,31 @@ async fn is_alive() -> Json<Alive> {
             example = json!({"type": "about:blank", "title": "Service Unavailable", "status": 503, "code": "not_ready", "detail": "database: no response"})),
     ))]
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
-    if app.is_leaving() {
+    if app.is_draining() {
         return Err(Problem::unavailable(
             Code::NOT_READY,
             "the instance is shutting down",
             Duration::from_secs(5),
         ));
     }
-    let Condition {
+    let ReadinessReport {
         votes,
         is_schema_newer,
         faults,
         ..
     } = app.readiness.check().await;
-    let problem = |Fault { why, effect, .. }: &Fault| match effect {
-        Effect::Fatal | Effect::Limited => why.clone(),
-        Effect::NoWrites => format!("writes are failing: {why}"),
-        Effect::NoLeases => format!("changes run without leases: {why}"),
+    let problem = |Fault {
+                       summary, effect, ..
+                   }: &Fault| match effect {
+        FaultImpact::Fatal | FaultImpact::Limited => summary.clone(),
+        FaultImpact::NoWrites => format!("writes are failing: {summary}"),
+        FaultImpact::NoLeases => format!("changes run without leases: {summary}"),
     };
     let mut problems: Vec<_> = faults.iter().map(problem).collect();
-    if faults.iter().any(|fault| fault.effect == Effect::Fatal) {
+    if faults
+        .iter()
+        .any(|fault| fault.effect == FaultImpact::Fatal)
+    {
         let retry_after = faults
             .iter()
             .map(|fault| fault.retry_after)

@@ -14,19 +14,19 @@ use serde::{Deserialize, Deserializer};
 use utoipa::IntoParams;
 
 pub(super) use self::body::{Body, LineCount};
-pub(super) use self::bounded::{Bounded, Listed};
-pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
-pub(super) use self::repeated::{MAX_SKUS, repeated_and_others};
-pub(super) use self::url_fields::CheckedInUrl;
+pub(super) use self::bounded::{BoundedList, ListElement};
+pub(super) use self::idempotency_key::{IdempotencyHeaders, IdempotencyKey};
+pub(super) use self::repeated::{MAX_SKUS, parse_query_with_lists};
+pub(super) use self::url_fields::BodyOnlyFields;
 use crate::domain::operation::{Id, StockKey};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::store::{MAX_PAGE, PageSize};
 
 /// The parameters in a path.
-pub(super) struct InPath<T>(pub(super) T);
+pub(super) struct PathParams<T>(pub(super) T);
 
-impl<T: DeserializeOwned + Send> FromRequestParts<App> for InPath<T> {
+impl<T: DeserializeOwned + Send> FromRequestParts<App> for PathParams<T> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
@@ -38,9 +38,9 @@ impl<T: DeserializeOwned + Send> FromRequestParts<App> for InPath<T> {
 }
 
 /// The parameters in a query.
-pub(super) struct InQuery<T>(pub(super) T);
+pub(super) struct QueryParams<T>(pub(super) T);
 
-impl<T: DeserializeOwned> FromRequestParts<App> for InQuery<T> {
+impl<T: DeserializeOwned> FromRequestParts<App> for QueryParams<T> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &App) -> Result<Self, Problem> {

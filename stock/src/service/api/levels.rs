@@ -6,7 +6,7 @@ use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::input::{MAX_SKUS, id, parse_id, repeated_and_others};
+use super::input::{MAX_SKUS, id, parse_id, parse_query_with_lists};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 use crate::inventory::Error;
@@ -45,9 +45,9 @@ pub(super) struct LevelList {
 }
 
 impl LevelsQuery {
-    fn of(uri: &Uri) -> Result<Self, Problem> {
+    fn from_uri(uri: &Uri) -> Result<Self, Problem> {
         let repeated = [("sku", 1..=MAX_SKUS), ("warehouse_ids", 0..=MAX_WAREHOUSES)];
-        let ([sku, warehouse_ids], others) = repeated_and_others(uri, &repeated)?;
+        let ([sku, warehouse_ids], others) = parse_query_with_lists(uri, &repeated)?;
         Ok(Self {
             sku,
             warehouse_ids,
@@ -87,13 +87,13 @@ pub(super) async fn read_levels(
     State(app): State<App>,
     uri: Uri,
 ) -> Result<Json<LevelList>, Problem> {
-    let query = LevelsQuery::of(&uri)?;
+    let query = LevelsQuery::from_uri(&uri)?;
     let skus: Result<Vec<_>, _> = query.sku.iter().map(|sku| Sku::new(sku)).collect();
     let skus = skus.map_err(Error::from)?;
     let warehouses = query.warehouses()?;
     let records = app.read(app.inventory.levels(&skus, &warehouses)).await?;
     for record in &records {
-        app.room.requests.count_use(&record.item);
+        app.room.requests.track_access(&record.item);
     }
     let items = records.into_iter().map(Record::from).collect();
     Ok(Json(LevelList { items }))

@@ -12,16 +12,16 @@ use crate::service::app::App;
 use crate::service::problem::Problem;
 
 /// How long a decided request waits for its SKUs.
-const LOOK_UP: Duration = Duration::from_secs(2);
+const SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Converts each line. An error names its line.
-pub(super) fn each_line<L, T>(
+pub(super) fn convert_lines<L, T>(
     lines: impl IntoIterator<Item = L>,
     mut convert: impl FnMut(L) -> Result<T, Problem>,
 ) -> Result<Vec<T>, Problem> {
     let lines = (1..).zip(lines);
     lines
-        .map(|(number, line)| convert(line).map_err(|problem| problem.in_line(number)))
+        .map(|(number, line)| convert(line).map_err(|problem| problem.with_line(number)))
         .collect()
 }
 
@@ -44,9 +44,9 @@ pub(super) fn record_name(
 
 /// The SKUs that a response shows, by variant. At first they are those that its request has named.
 #[derive(Debug, Default)]
-pub(super) struct NamedSkus(HashMap<Id, Sku>);
+pub(super) struct ResponseSkus(HashMap<Id, Sku>);
 
-impl NamedSkus {
+impl ResponseSkus {
     /// Takes the SKU of each line, if it has one, and the key of each line.
     pub(super) fn new<'a>(skus: impl Iterator<Item = Option<&'a str>>, keys: &[StockKey]) -> Self {
         let named =
@@ -62,20 +62,20 @@ impl NamedSkus {
     /// without them.
     pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
         let found = app.inventory.skus_to_show(&variant_ids);
-        if let Ok(Ok(found)) = tokio::time::timeout(LOOK_UP, found).await {
+        if let Ok(Ok(found)) = tokio::time::timeout(SKU_LOOKUP_TIMEOUT, found).await {
             self.0.extend(found);
         }
     }
 
-    /// Like [`name_in`](Self::name_in), also for a record that the request has not named by its
-    /// SKU.
-    pub(super) async fn name_any_in(
+    /// Like [`add_record_to`](Self::add_record_to), also for a record that the request has not
+    /// named by its SKU.
+    pub(super) async fn look_up_and_add_record_to(
         mut self,
         app: &App,
         problem: Problem,
         keys: &[StockKey],
     ) -> Problem {
-        let problem = self.name_in(problem, keys);
+        let problem = self.add_record_to(problem, keys);
         let Some(variant_id) = problem.variant_id() else {
             return problem;
         };
@@ -83,14 +83,14 @@ impl NamedSkus {
         problem.with_sku(self.0.get(&variant_id))
     }
 
-    pub(super) fn of(&self, key: StockKey) -> Option<&Sku> {
+    pub(super) fn get(&self, key: StockKey) -> Option<&Sku> {
         self.0.get(&key.variant_id)
     }
 
     /// Adds the record and the SKU of its line to an error. `keys` has the key of each line.
-    pub(super) fn name_in(&self, problem: Problem, keys: &[StockKey]) -> Problem {
+    pub(super) fn add_record_to(&self, problem: Problem, keys: &[StockKey]) -> Problem {
         match problem.line().and_then(|line| keys.get(line - 1)) {
-            Some(&key) => problem.about(key).with_sku(self.of(key)),
+            Some(&key) => problem.with_record(key).with_sku(self.get(key)),
             None => problem,
         }
     }

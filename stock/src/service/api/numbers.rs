@@ -14,7 +14,7 @@ use crate::domain::request::OrderId;
 use crate::service::problem::{Code, Problem};
 
 /// How many characters of an invalid number its error quotes.
-const QUOTED: usize = 30;
+const MAX_QUOTED_CHARS: usize = 30;
 
 /// Any JSON number, or a string of digits. Later checks reject invalid ones with the code of their
 /// field.
@@ -31,26 +31,26 @@ impl Number {
     /// The number as a quantity.
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
-        let rejected = || self.rejection("the quantity", MAX_INTEGER);
+        let rejected = || self.range_error("the quantity", MAX_INTEGER);
         quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, rejected()))
     }
 
     /// The number as the units that must stay available.
     pub(super) fn keep(&self) -> Result<Quantity, Problem> {
         let units = self.whole().and_then(|units| Quantity::new(units).ok());
-        units.ok_or_else(|| Problem::invalid(self.rejection("keep", MAX_INTEGER)))
+        units.ok_or_else(|| Problem::invalid(self.range_error("keep", MAX_INTEGER)))
     }
 
     /// The number as an id.
     pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
         let id = self.whole().and_then(|number| Id::new(number).ok());
-        id.ok_or_else(|| Problem::invalid(self.rejection(name, Id::MAX.get())))
+        id.ok_or_else(|| Problem::invalid(self.range_error(name, Id::MAX.get())))
     }
 
     /// A whole number up to 2^53 − 1.
     pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
         let number = self.whole().filter(|number| *number <= MAX_INTEGER);
-        number.ok_or_else(|| Problem::invalid(self.rejection(name, MAX_INTEGER)))
+        number.ok_or_else(|| Problem::invalid(self.range_error(name, MAX_INTEGER)))
     }
 
     fn whole(&self) -> Option<u64> {
@@ -60,7 +60,7 @@ impl Number {
         }
     }
 
-    fn rejection(&self, name: &str, most: u64) -> String {
+    fn range_error(&self, name: &str, most: u64) -> String {
         let written = match self {
             Self::Whole(number) => &number.to_string(),
             Self::Other(written) => written,
@@ -112,7 +112,7 @@ impl Visitor<'_> for NumberVisitor {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Number, E> {
-        let quoted = || text.chars().take(QUOTED).collect::<String>();
+        let quoted = || text.chars().take(MAX_QUOTED_CHARS).collect::<String>();
         if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(E::invalid_value(Unexpected::Str(&quoted()), &self));
         }
@@ -166,23 +166,33 @@ pub(super) struct IdInput;
 impl PartialSchema for IdInput {
     fn schema() -> RefOr<Schema> {
         let about = "An id. If your language rounds numbers above 2^53 − 1, send it as a string.";
-        either(about, integer().maximum(Some(Id::MAX.get())), digits())
+        integer_or_string_schema(
+            about,
+            integer_schema().maximum(Some(Id::MAX.get())),
+            digits_schema(),
+        )
     }
 }
 
 impl PartialSchema for Number {
     fn schema() -> RefOr<Schema> {
         let about = "A whole number, which you can also send as a string of digits.";
-        either(about, integer().maximum(Some(MAX_INTEGER)), digits())
+        integer_or_string_schema(
+            about,
+            integer_schema().maximum(Some(MAX_INTEGER)),
+            digits_schema(),
+        )
     }
 }
 
 impl PartialSchema for OrderIdInput {
     fn schema() -> RefOr<Schema> {
-        let text = string("^[!-~]+$").min_length(Some(1)).max_length(Some(64));
-        either(
+        let text = string_schema("^[!-~]+$")
+            .min_length(Some(1))
+            .max_length(Some(64));
+        integer_or_string_schema(
             "Your id for the order. A number is read as its digits.",
-            integer(),
+            integer_schema(),
             text,
         )
     }
@@ -198,23 +208,27 @@ impl ToSchema for Number {
 
 impl ToSchema for OrderIdInput {}
 
-fn either(about: &str, integer: ObjectBuilder, string: ObjectBuilder) -> RefOr<Schema> {
+fn integer_or_string_schema(
+    about: &str,
+    integer: ObjectBuilder,
+    string: ObjectBuilder,
+) -> RefOr<Schema> {
     let either = OneOfBuilder::new().item(integer).item(string);
     Schema::OneOf(either.description(Some(about)).examples([1]).build()).into()
 }
 
-fn integer() -> ObjectBuilder {
+fn integer_schema() -> ObjectBuilder {
     ObjectBuilder::new()
         .schema_type(Type::Integer)
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::Int64)))
         .minimum(Some(0))
 }
 
-fn digits() -> ObjectBuilder {
-    string("^[0-9]+$")
+fn digits_schema() -> ObjectBuilder {
+    string_schema("^[0-9]+$")
 }
 
-fn string(pattern: &str) -> ObjectBuilder {
+fn string_schema(pattern: &str) -> ObjectBuilder {
     ObjectBuilder::new()
         .schema_type(Type::String)
         .pattern(Some(pattern))

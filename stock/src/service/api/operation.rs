@@ -3,33 +3,40 @@
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
-use crate::domain::operation::{Operation as Logged, Quantity, StockKey};
+use crate::domain::operation::{Operation as LoggedOperation, Quantity, StockKey};
 use crate::domain::request::Change;
 use crate::service::problem::{Code, Problem};
 
-/// An operation of the API. The log has only seven actions, so a new operation is a row of [`ALL`].
+/// An operation of the API. The log has only seven actions, so a new operation is a row of
+/// [`ALL_OPERATIONS`].
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Operation {
     name: &'static str,
     change: fn(StockKey, Quantity) -> Change,
 }
 
-const ALL: [Operation; 8] = [
-    Operation::new("lock", |key, units| Change::new(key, Logged::Lock, units)),
+const ALL_OPERATIONS: [Operation; 8] = [
+    Operation::new("lock", |key, units| {
+        Change::new(key, LoggedOperation::Lock, units)
+    }),
     Operation::new("unlock", |key, units| {
-        Change::new(key, Logged::Unlock, units)
+        Change::new(key, LoggedOperation::Unlock, units)
     }),
     Operation::new("reserve", |key, units| {
-        Change::new(key, Logged::Reserve, units)
+        Change::new(key, LoggedOperation::Reserve, units)
     }),
     Operation::new("release", |key, units| {
-        Change::new(key, Logged::Release, units)
+        Change::new(key, LoggedOperation::Release, units)
     }),
     Operation::new("deduct", |key, units| {
-        Change::new(key, Logged::Deduct, units)
+        Change::new(key, LoggedOperation::Deduct, units)
     }),
-    Operation::new("add", |key, units| Change::new(key, Logged::Add, units)),
-    Operation::new("reset", |key, units| Change::new(key, Logged::Reset, units)),
+    Operation::new("add", |key, units| {
+        Change::new(key, LoggedOperation::Add, units)
+    }),
+    Operation::new("reset", |key, units| {
+        Change::new(key, LoggedOperation::Reset, units)
+    }),
     Operation::new("remove", Change::remove),
 ];
 
@@ -39,7 +46,9 @@ impl Operation {
     }
 
     pub(super) fn parse(name: &str) -> Result<Self, Problem> {
-        let found = ALL.into_iter().find(|operation| operation.name == name);
+        let found = ALL_OPERATIONS
+            .into_iter()
+            .find(|operation| operation.name == name);
         found.ok_or_else(|| {
             let name: String = name.escape_debug().take(20).collect();
             let known = "lock, unlock, reserve, release, deduct, add, remove or reset";
@@ -58,7 +67,7 @@ impl PartialSchema for Operation {
         ObjectBuilder::new()
             .schema_type(Type::String)
             .description(Some("One of the eight operations on a stock record."))
-            .enum_values(Some(ALL.map(|operation| operation.name)))
+            .enum_values(Some(ALL_OPERATIONS.map(|operation| operation.name)))
             .examples(["lock"])
             .into()
     }

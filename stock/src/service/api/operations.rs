@@ -10,9 +10,10 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{
-    Body, Bounded, CheckedInUrl, IdempotencyKey, InPath, LineCount, Listed, RecordPath, SentKeys,
+    Body, BodyOnlyFields, BoundedList, IdempotencyHeaders, IdempotencyKey, LineCount, ListElement,
+    PathParams, RecordPath,
 };
-use super::lines::{NamedSkus, each_line, record_name};
+use super::lines::{ResponseSkus, convert_lines, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::operation::Operation;
 use super::response::{Changed, Records};
@@ -27,10 +28,10 @@ use crate::service::server::scope::check_lines;
 use crate::settings::Scope;
 
 /// The header with the request id, under which the log has the request.
-const REQUEST: HeaderName = HeaderName::from_static("stock-request-id");
+const REQUEST_ID_HEADER: HeaderName = HeaderName::from_static("stock-request-id");
 
 /// Says that the request had been applied before.
-const REPLAYED: HeaderName = HeaderName::from_static("stock-replayed");
+const REPLAYED_HEADER: HeaderName = HeaderName::from_static("stock-replayed");
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -40,7 +41,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 }
 
 /// Makes a type for the body of an operation: the given fields, and those of every operation.
-macro_rules! operation {
+macro_rules! operation_body {
     ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
         #[derive(Debug, Deserialize, ToSchema)]
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
@@ -88,7 +89,7 @@ macro_rules! operation {
     };
 }
 
-operation! {
+operation_body! {
     /// An operation on one record.
     #[schema(example = json!({"quantity": 2, "order_id": "42", "expires_in": 900, "request_id": "order-42-lock"}))]
     NewOperation {
@@ -101,7 +102,7 @@ operation! {
 
 impl LineCount for NewOperation {}
 
-impl CheckedInUrl for NewOperation {
+impl BodyOnlyFields for NewOperation {
     const FIELDS: &[&str] = &[
         "request_id",
         "quantity",
@@ -112,7 +113,7 @@ impl CheckedInUrl for NewOperation {
     ];
 }
 
-operation! {
+operation_body! {
     /// One operation in a basket. It needs either `sku` or `variant_id`.
     Part {
         #[schema(min_length = 1, max_length = 128)]
@@ -127,9 +128,9 @@ operation! {
     }
 }
 
-impl Listed for Part {
-    const MOST: usize = MAX_CHANGES;
-    const PLURAL: &str = "operations";
+impl ListElement for Part {
+    const MAX_COUNT: usize = MAX_CHANGES;
+    const PLURAL_NAME: &str = "operations";
 }
 
 impl Part {
@@ -167,7 +168,7 @@ pub(super) struct Batch {
     request_id: Option<String>,
     /// The operations, in the order in which to apply them.
     #[schema(value_type = Vec<Part>, min_items = 1, max_items = 1000)]
-    operations: Bounded<Part>,
+    operations: BoundedList<Part>,
 }
 
 impl LineCount for Batch {
@@ -176,7 +177,7 @@ impl LineCount for Batch {
     }
 }
 
-impl CheckedInUrl for Batch {
+impl BodyOnlyFields for Batch {
     const FIELDS: &[&str] = &[
         "request_id",
         "operations",
@@ -210,18 +211,18 @@ impl CheckedInUrl for Batch {
 )]
 async fn change_record(
     State(app): State<App>,
-    InPath(record): InPath<RecordPath>,
-    InPath(path): InPath<OperationPath>,
-    sent: SentKeys,
+    PathParams(record): PathParams<RecordPath>,
+    PathParams(path): PathParams<OperationPath>,
+    sent: IdempotencyHeaders,
     Body(new, permit): Body<NewOperation>,
 ) -> Result<(HeaderMap, Json<Changed>), Problem> {
     let id = sent.request_id(new.request_id.as_deref())?;
     let request = Request::with_id(id.clone(), vec![new.change(record.key(), &path.operation)?]);
-    let orders = orders_of(&request);
+    let orders = order_ids_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
     let answer = app.apply(permit, id, work).await?;
-    let (headers, records) = respond(&app, answer, orders, &NamedSkus::default()).await?;
+    let (headers, records) = build_response(&app, answer, orders, &ResponseSkus::default()).await?;
     Ok((
         headers,
         Json(Changed::new(records).ok_or_else(Problem::internal)?),
@@ -240,7 +241,7 @@ async fn change_record(
 )]
 async fn change_records(
     State(app): State<App>,
-    sent: SentKeys,
+    sent: IdempotencyHeaders,
     scope: Option<Extension<Scope>>,
     Body(batch, permit): Body<Batch>,
 ) -> Result<(HeaderMap, Json<Records>), Problem> {
@@ -248,21 +249,21 @@ async fn change_records(
         check_lines(scope, batch.operations.iter().map(|part| &*part.operation))?;
     }
     let id = sent.request_id(batch.request_id.as_deref())?;
-    let names = each_line(batch.operations.iter(), Part::record_name)?;
+    let names = convert_lines(batch.operations.iter(), Part::record_name)?;
     let keys = app.inventory.keys_of_request(&id, &names);
-    let keys = app.in_time(keys).await?;
-    let mut skus = NamedSkus::new(names.iter().map(RecordName::named_sku), &keys);
+    let keys = app.with_timeout(keys).await?;
+    let mut skus = ResponseSkus::new(names.iter().map(RecordName::named_sku), &keys);
     let lines = batch.operations.iter().zip(&keys);
-    let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
-    let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;
+    let changes = convert_lines(lines, |(part, &key)| part.change(key, &part.operation));
+    let changes = changes.map_err(|problem| skus.add_record_to(problem, &keys))?;
     let request = Request::with_id(id.clone(), changes);
-    let orders = orders_of(&request);
+    let orders = order_ids_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await };
     let answer = app.apply(permit, id, work).await;
-    let answer = answer.map_err(|problem| skus.name_in(problem, &keys))?;
+    let answer = answer.map_err(|problem| skus.add_record_to(problem, &keys))?;
     skus.look_up(&app, skus.variant_ids()).await;
-    let (headers, records) = respond(&app, answer, orders, &skus).await?;
+    let (headers, records) = build_response(&app, answer, orders, &skus).await?;
     Ok((headers, Json(records)))
 }
 
@@ -277,7 +278,7 @@ async fn change_records(
 )]
 async fn read_request(
     State(app): State<App>,
-    InPath(id): InPath<String>,
+    PathParams(id): PathParams<String>,
 ) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
     let answer = app.read(app.inventory.earlier_answer(&id)).await?;
@@ -286,25 +287,25 @@ async fn read_request(
 }
 
 /// The order whose hold each change moves.
-fn orders_of(request: &Request) -> Vec<Option<OrderId>> {
+fn order_ids_of(request: &Request) -> Vec<Option<OrderId>> {
     let changes = request.changes.iter();
     changes.map(|change| change.hold_of().cloned()).collect()
 }
 
 /// Returns the headers and the body of a response. `orders` has the order of each of its records.
-pub(super) async fn respond(
+pub(super) async fn build_response(
     app: &App,
     answer: Answer,
     orders: impl IntoIterator<Item = Option<OrderId>>,
-    skus: &NamedSkus,
+    skus: &ResponseSkus,
 ) -> Result<(HeaderMap, Records), Problem> {
     let mut headers = HeaderMap::new();
     // The conversion always succeeds, because request ids are visible ASCII.
     if let Ok(id) = HeaderValue::from_str(answer.request_id.as_str()) {
-        headers.insert(REQUEST, id);
+        headers.insert(REQUEST_ID_HEADER, id);
     }
     headers.insert(
-        REPLAYED,
+        REPLAYED_HEADER,
         HeaderValue::from_static(if answer.replayed { "true" } else { "false" }),
     );
     let mut holds = None;
@@ -318,9 +319,13 @@ pub(super) async fn respond(
         // failure as an unknown outcome, which tells the client to retry. Any other error would
         // tell it that nothing has changed.
         let detail = "the change was made, but reading its holds failed; retry the request";
-        let unknown = |_| Problem::unknown(&answer.request_id, detail);
+        let unknown = |_| Problem::outcome_unknown(&answer.request_id, detail);
         holds = Some(present.await.map_err(unknown)?);
     }
-    let records = Records::new(answer.records, |record| skus.of(record.key).cloned(), holds);
+    let records = Records::new(
+        answer.records,
+        |record| skus.get(record.key).cloned(),
+        holds,
+    );
     Ok((headers, records))
 }

@@ -13,9 +13,9 @@ use utoipa_axum::routes;
 
 use self::bodies::{Lines, OrderCancellation, OrderExtension, OrderLock, OrderMove, OrderReturn};
 use self::responses::{ExpiredLine, OrderBody, OrderRecords};
-use super::input::{self, Body, IdempotencyKey, InPath, InQuery, SentKeys};
-use super::lines::NamedSkus;
-use super::operations::respond;
+use super::input::{self, Body, IdempotencyHeaders, IdempotencyKey, PathParams, QueryParams};
+use super::lines::ResponseSkus;
+use super::operations::build_response;
 use super::response::Records;
 use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
@@ -25,7 +25,7 @@ use crate::service::app::{App, WritePermit};
 use crate::service::problem::{Code, Problem};
 use crate::store::{MAX_PAGE, PageSize};
 
-type OrderResponse = Result<(HeaderMap, Json<OrderRecords>), Problem>;
+type OrderHandlerResult = Result<(HeaderMap, Json<OrderRecords>), Problem>;
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -77,8 +77,8 @@ fn largest_page() -> PageSize {
 )]
 async fn read_order(
     State(app): State<App>,
-    InPath(path): InPath<OrderPath>,
-    InQuery(query): InQuery<LinesQuery>,
+    PathParams(path): PathParams<OrderPath>,
+    QueryParams(query): QueryParams<LinesQuery>,
 ) -> Result<Json<OrderBody>, Problem> {
     let order = app.inventory.order(&path.order_id);
     let status = order.status_page(query.cursor.map(Id::get), query.limit);
@@ -107,18 +107,18 @@ async fn read_order(
 )]
 async fn lock_order(
     State(app): State<App>,
-    InPath(path): InPath<OrderPath>,
-    sent: SentKeys,
+    PathParams(path): PathParams<OrderPath>,
+    sent: IdempotencyHeaders,
     Body(body, permit): Body<OrderLock>,
-) -> OrderResponse {
+) -> OrderHandlerResult {
     let call = body.call(&app.inventory.order(path.order_id))?;
     let call = body.with_options(call, &sent)?;
-    let request = app.in_time(call.request()).await;
-    respond_to_order(&app, permit, request, body.lines()).await
+    let request = app.with_timeout(call.request()).await;
+    run_order_request(&app, permit, request, body.lines()).await
 }
 
 /// Makes the handler of a verb that moves the holds of an order.
-macro_rules! verb {
+macro_rules! order_handler {
     ($(#[doc = $about:tt])* $handler:ident, $path:literal, $body:ident, $call:expr, $($example:tt)+) => {
         $(#[doc = $about])*
         #[utoipa::path(
@@ -131,20 +131,20 @@ macro_rules! verb {
         )]
         async fn $handler(
             State(app): State<App>,
-            InPath(path): InPath<OrderPath>,
-            sent: SentKeys,
+            PathParams(path): PathParams<OrderPath>,
+            sent: IdempotencyHeaders,
             Body(body, permit): Body<$body>,
-        ) -> OrderResponse {
+        ) -> OrderHandlerResult {
             let call: for<'a> fn(&$body, &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> = $call;
             let call = call(&body, &app.inventory.order(path.order_id))?;
             let call = body.with_options(call, &sent)?;
-            let request = app.in_time(call.request()).await;
-            respond_to_order(&app, permit, request, body.lines()).await
+            let request = app.with_timeout(call.request()).await;
+            run_order_request(&app, permit, request, body.lines()).await
         }
     };
 }
 
-verb! {
+order_handler! {
     /// Pay for an order
     ///
     /// Send the same lines that you locked. Each line takes locked units first. If the units have
@@ -158,7 +158,7 @@ verb! {
     {"request_id": "order-44-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
 
-verb! {
+order_handler! {
     /// Cancel an order
     ///
     /// Makes the order's locked and reserved units available again, and forgets any that expired.
@@ -168,7 +168,7 @@ verb! {
     {"request_id": "order-44-cancel"}
 }
 
-verb! {
+order_handler! {
     /// Unlock unpaid units
     ///
     /// Makes the locked units in `lines` available again. A request without lines unlocks all the
@@ -177,7 +177,7 @@ verb! {
     {"request_id": "order-44-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
 }
 
-verb! {
+order_handler! {
     /// Refund an order before shipping
     ///
     /// Makes reserved units available again. Moves all of them unless you send `lines`.
@@ -185,7 +185,7 @@ verb! {
     {"request_id": "order-44-refund", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
-verb! {
+order_handler! {
     /// Ship an order
     ///
     /// Takes reserved units out of stock. Moves all of them unless you send `lines`.
@@ -193,7 +193,7 @@ verb! {
     {"request_id": "order-44-parcel-1", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
-verb! {
+order_handler! {
     /// Return shipped units
     ///
     /// Restocks the shipped units in `lines`, and makes them available again. Fails with
@@ -203,7 +203,7 @@ verb! {
     {"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
-verb! {
+order_handler! {
     /// Set when an order expires
     ///
     /// Makes all the order's locked units expire `expires_in` seconds from now. No units move, so
@@ -215,30 +215,30 @@ verb! {
 
 /// Runs a request that was made of these lines. Its response and its error have the SKUs of their
 /// records.
-async fn respond_to_order(
+async fn run_order_request(
     app: &App,
     permit: WritePermit,
     request: Result<OrderRequest, Problem>,
     lines: Lines<'_>,
-) -> OrderResponse {
-    let request = request.map_err(|problem| lines.name_sku_in(problem))?;
+) -> OrderHandlerResult {
+    let request = request.map_err(|problem| lines.add_sku_to(problem))?;
     let keys = request.line_keys();
-    let mut skus = NamedSkus::new(lines.skus(), &keys);
+    let mut skus = ResponseSkus::new(lines.skus(), &keys);
     let id = request.request_id.clone();
     let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
     let work = async move { inventory.run_order(request).await };
     let FullAnswer { answer, lost_lines } = match app.apply(permit, id, work).await {
-        Ok(done) => done,
-        Err(problem) => return Err(skus.name_any_in(app, problem, &keys).await),
+        Ok(answer) => answer,
+        Err(problem) => return Err(skus.look_up_and_add_record_to(app, problem, &keys).await),
     };
     let shown = answer.records.iter().map(|record| record.key);
     let shown = shown.chain(lost_lines.iter().map(|line| line.key));
     let variant_ids = shown.map(|key| key.variant_id).collect();
     skus.look_up(app, variant_ids).await;
-    let (headers, records) = respond(app, answer, orders, &skus).await?;
+    let (headers, records) = build_response(app, answer, orders, &skus).await?;
     let expired = lost_lines.iter();
-    let expired = expired.map(|line| ExpiredLine::new(line, skus.of(line.key)));
+    let expired = expired.map(|line| ExpiredLine::new(line, skus.get(line.key)));
     let expired = expired.collect();
     Ok((headers, Json(OrderRecords { records, expired })))
 }

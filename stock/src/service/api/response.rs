@@ -147,7 +147,7 @@ impl From<WithSku<NotedEntry>> for LogItem {
             after: entry.after.into(),
             fence: entry.fence,
             version: entry.version,
-            created_at: moment(logged.created_at),
+            created_at: format_timestamp(logged.created_at),
         }
     }
 }
@@ -196,7 +196,7 @@ impl From<WithSku<Hold>> for HoldItem {
             locked: hold.held.locked,
             reserved: hold.held.reserved,
             state: hold.state.name(),
-            expires_at: hold.ends_at().map(moment),
+            expires_at: hold.ends_at().map(format_timestamp),
             order_id: hold.order_id.to_string(),
         }
     }
@@ -221,8 +221,8 @@ impl<T, U: From<T>> From<Page<T>> for List<U> {
 }
 
 /// By RFC 3339, in UTC, with microseconds.
-pub(super) fn moment(moment: SystemTime) -> String {
-    humantime::format_rfc3339_micros(moment).to_string()
+pub(super) fn format_timestamp(time: SystemTime) -> String {
+    humantime::format_rfc3339_micros(time).to_string()
 }
 
 #[cfg(test)]
@@ -232,6 +232,6 @@ mod tests {
     #[test]
     fn response_timestamps_are_rfc_3339_with_microseconds() {
         let later = SystemTime::UNIX_EPOCH + std::time::Duration::from_micros(1_000_001);
-        assert_eq!(moment(later), "1970-01-01T00:00:01.000001Z");
+        assert_eq!(format_timestamp(later), "1970-01-01T00:00:01.000001Z");
     }
 }

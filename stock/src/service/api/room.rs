@@ -36,7 +36,7 @@ pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
     responses((status = 200, description = "The state of this instance, at most a second old", body = Snapshot)))]
 async fn read_room(State(app): State<App>) -> Json<Snapshot> {
     let snapshot = app.room.snapshots.borrow().clone();
-    Json(app.room.complete(&snapshot, &app.inventory).await)
+    Json(app.room.with_records(&snapshot, &app.inventory).await)
 }
 
 /// Stream the control room's data
@@ -47,7 +47,7 @@ async fn read_room(State(app): State<App>) -> Json<Snapshot> {
 async fn watch(
     State(app): State<App>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
-    let permit = app.watch()?;
+    let permit = app.acquire_stream_permit()?;
     let snapshots = app.room.snapshots.clone();
     let events = stream::unfold((snapshots, true), move |(mut snapshots, is_first)| {
         let app = app.clone();
@@ -63,7 +63,7 @@ async fn watch(
                 }
             }
             let snapshot = snapshots.borrow_and_update().clone();
-            let snapshot = app.room.complete(&snapshot, &app.inventory).await;
+            let snapshot = app.room.with_records(&snapshot, &app.inventory).await;
             // The conversion always succeeds, because a snapshot has only numbers and texts.
             let event = Event::default().event("room").json_data(snapshot).ok()?;
             Some((Ok(event), (snapshots, false)))
@@ -117,8 +117,11 @@ async fn control_instance(
     Path((number, action)): Path<(String, String)>,
 ) -> Result<StatusCode, Problem> {
     let no_instance = || Problem::new(Code::NOT_FOUND, "no such instance");
-    let numbers = 1..=app.room.instances();
-    let number = number.parse().ok().filter(|it| numbers.contains(it));
+    let numbers = 1..=app.room.demo_instance_count();
+    let number = number
+        .parse()
+        .ok()
+        .filter(|number| numbers.contains(number));
     let index = number.ok_or_else(no_instance)? - 1;
     let command = match action.as_str() {
         "kill" => InstanceCommand::Kill(index),

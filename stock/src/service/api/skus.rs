@@ -5,7 +5,7 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, CheckedInUrl, LineCount};
+use super::input::{Body, BodyOnlyFields, LineCount};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 
@@ -24,7 +24,7 @@ pub(super) struct Rename {
 
 impl LineCount for Rename {}
 
-impl CheckedInUrl for Rename {
+impl BodyOnlyFields for Rename {
     const FIELDS: &[&str] = &["from", "to"];
 }
 
@@ -51,7 +51,7 @@ pub(super) async fn rename_sku(
 ) -> Result<Json<Renamed>, Problem> {
     let inventory = app.inventory.clone();
     let rename = async move { inventory.rename(&rename.from, &rename.to).await };
-    let binding = app.finish(permit, rename).await?;
+    let binding = app.run_write(permit, rename).await?;
     Ok(Json(Renamed {
         sku: binding.sku.to_string(),
         variant_id: binding.variant_id.get(),

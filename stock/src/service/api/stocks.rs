@@ -10,7 +10,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{
-    InPath, InQuery, MAX_SKUS, PageQuery, RecordPath, id, ids, limit, repeated_and_others,
+    MAX_SKUS, PageQuery, PathParams, QueryParams, RecordPath, id, ids, limit,
+    parse_query_with_lists,
 };
 use super::response::{HoldItem, List, LogItem};
 use crate::domain::operation::Id;
@@ -21,7 +22,7 @@ use crate::service::record::Record;
 use crate::store::PageSize;
 
 /// The header with the cache level that had the record.
-const CACHE: HeaderName = HeaderName::from_static("x-cache");
+const CACHE_LEVEL_HEADER: HeaderName = HeaderName::from_static("x-cache");
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -44,12 +45,16 @@ pub(super) fn router() -> OpenApiRouter<App> {
 )]
 async fn read_record(
     State(app): State<App>,
-    InPath(record): InPath<RecordPath>,
+    PathParams(record): PathParams<RecordPath>,
 ) -> Result<Response, Problem> {
     let read = app.read(app.inventory.read(record.key())).await?;
-    app.room.requests.count_use(&read.record);
+    app.room.requests.track_access(&read.record);
     let level = HeaderValue::from_static(read.level.name());
-    Ok(([(CACHE, level)], Json(Record::from(read.record))).into_response())
+    Ok((
+        [(CACHE_LEVEL_HEADER, level)],
+        Json(Record::from(read.record)),
+    )
+        .into_response())
 }
 
 /// The parameters of a list of records.
@@ -96,8 +101,8 @@ pub(super) struct ListQuery {
 
 impl ListQuery {
     /// Parses the parameters. Only `sku` may be repeated.
-    fn of(uri: &Uri) -> Result<Self, Problem> {
-        let ([skus], query) = repeated_and_others(uri, &[("sku", 0..=MAX_SKUS)])?;
+    fn from_uri(uri: &Uri) -> Result<Self, Problem> {
+        let ([skus], query) = parse_query_with_lists(uri, &[("sku", 0..=MAX_SKUS)])?;
         Ok(Self {
             sku: Some(skus).filter(|skus| !skus.is_empty()),
             ..query
@@ -140,7 +145,7 @@ impl ListQuery {
     responses((status = 200, description = "A page of records", body = List<Record>))
 )]
 async fn list_records(State(app): State<App>, uri: Uri) -> Result<Json<List<Record>>, Problem> {
-    let query = ListQuery::of(&uri)?;
+    let query = ListQuery::from_uri(&uri)?;
     let selection = query.selection()?;
     let page = app
         .inventory
@@ -155,8 +160,8 @@ async fn list_records(State(app): State<App>, uri: Uri) -> Result<Json<List<Reco
 )]
 async fn list_logs(
     State(app): State<App>,
-    InPath(record): InPath<RecordPath>,
-    InQuery(page): InQuery<PageQuery>,
+    PathParams(record): PathParams<RecordPath>,
+    QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<List<LogItem>>, Problem> {
     let page = app
         .inventory
@@ -171,8 +176,8 @@ async fn list_logs(
 )]
 async fn list_open_holds(
     State(app): State<App>,
-    InPath(record): InPath<RecordPath>,
-    InQuery(page): InQuery<PageQuery>,
+    PathParams(record): PathParams<RecordPath>,
+    QueryParams(page): QueryParams<PageQuery>,
 ) -> Result<Json<List<HoldItem>>, Problem> {
     let page = app
         .inventory
@@ -209,8 +214,8 @@ pub(super) struct HoldsQuery {
 )]
 async fn list_holds(
     State(app): State<App>,
-    InPath(order): InPath<String>,
-    InQuery(query): InQuery<HoldsQuery>,
+    PathParams(order): PathParams<String>,
+    QueryParams(query): QueryParams<HoldsQuery>,
 ) -> Result<Json<List<HoldItem>>, Problem> {
     let warehouse_id = query.warehouse_id.map(Id::get);
     let cursor = query.cursor.map(Id::get);

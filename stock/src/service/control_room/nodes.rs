@@ -9,14 +9,14 @@ use redlock::{Cause, NodeFailure, NodeState, Redlock};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::millis;
+use super::whole_millis;
 use crate::instance::{LocalNode, Locks};
 
 /// A node that takes longer counts as hanging.
-const HUNG_AFTER: Duration = Duration::from_millis(300);
+const NODE_CHECK_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How the names begin that are inspected. No client locks them.
-const INSPECTED: &str = "lock:product_stock:room";
+const PROBE_KEY_PREFIX: &str = "lock:product_stock:room";
 
 /// A lock node.
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -56,7 +56,7 @@ struct CheckedNode {
 }
 
 /// Why a node has not responded.
-struct Silence {
+struct CheckFailure {
     state: &'static str,
     detail: String,
     /// Whether the server has rejected the request, as a server of the wrong kind does.
@@ -70,7 +70,7 @@ impl NodeChecks {
             .node_status()
             .into_iter()
             .map(|(name, _)| name);
-        let clients = names.zip(locks.probes(HUNG_AFTER));
+        let clients = names.zip(locks.probes(NODE_CHECK_TIMEOUT));
         let nodes = (1..)
             .zip(clients)
             .map(|(number, (name, client))| CheckedNode::new(number, name, client));
@@ -82,50 +82,59 @@ impl NodeChecks {
 
     /// Checks all nodes at the same time. `local` has the in-process nodes, if there are any.
     pub(super) async fn check(&mut self, local: &[LocalNode]) {
-        let runs = |index| local.get(index).is_some_and(LocalNode::is_up);
+        let is_running = |index| local.get(index).is_some_and(LocalNode::is_up);
         let nodes = self.nodes.iter().enumerate();
-        let responses = join_all(nodes.map(|(index, node)| round_trip(node, runs(index)))).await;
+        let responses =
+            join_all(nodes.map(|(index, node)| measure_round_trip(node, is_running(index)))).await;
         let results = responses.into_iter().zip(self.redlock.node_status());
-        for (node, (response, (_, barred))) in self.nodes.iter_mut().zip(results) {
-            node.update(response, barred);
+        for (node, (response, (_, not_voting_cause))) in self.nodes.iter_mut().zip(results) {
+            node.update(response, not_voting_cause);
         }
     }
 
     pub(super) fn states(&self) -> Vec<Node> {
-        self.nodes.iter().map(|it| it.node.clone()).collect()
+        self.nodes
+            .iter()
+            .map(|checked| checked.node.clone())
+            .collect()
     }
 }
 
 /// Returns the time until the response. A node that `runs` hangs, even if its connection was given
 /// up.
-async fn round_trip(node: &CheckedNode, runs: bool) -> Result<Duration, Silence> {
+async fn measure_round_trip(
+    node: &CheckedNode,
+    is_running: bool,
+) -> Result<Duration, CheckFailure> {
     let inspection = node
         .client
-        .inspect(format!("{INSPECTED}:{}", node.successes));
-    let asked = Instant::now();
-    let hung = || Silence {
+        .inspect(format!("{PROBE_KEY_PREFIX}:{}", node.successes));
+    let started = Instant::now();
+    let hung = || CheckFailure {
         state: "hung",
-        detail: format!("no response within {} ms", millis(HUNG_AFTER)),
+        detail: format!("no response within {} ms", whole_millis(NODE_CHECK_TIMEOUT)),
         is_rejection: false,
     };
     // Put a timeout around `inspect`, because its own timeout is longer while it opens a
     // connection. One hanging node would otherwise delay the results of all other nodes.
-    let Ok(inspection) = tokio::time::timeout(HUNG_AFTER, inspection).await else {
+    let Ok(inspection) = tokio::time::timeout(NODE_CHECK_TIMEOUT, inspection).await else {
         return Err(hung());
     };
     match inspection.nodes.first().map(|node| &node.state) {
-        Some(NodeState::Error(failure)) if runs || failure.cause == Cause::Timeout => Err(hung()),
-        Some(NodeState::Error(failure)) => Err(Silence {
+        Some(NodeState::Error(failure)) if is_running || failure.cause == Cause::Timeout => {
+            Err(hung())
+        }
+        Some(NodeState::Error(failure)) => Err(CheckFailure {
             state: "down",
-            detail: why_down(failure),
+            detail: describe_failure(failure),
             is_rejection: failure.cause == Cause::Protocol,
         }),
-        _ => Ok(asked.elapsed()),
+        _ => Ok(started.elapsed()),
     }
 }
 
 /// Describes `failure` for a page that already shows the node's name and "no connection".
-fn why_down(failure: &NodeFailure) -> String {
+fn describe_failure(failure: &NodeFailure) -> String {
     match (&failure.cause, failure.detail.as_str()) {
         (cause, "") => cause.to_string(),
         (Cause::Refused, detail) => detail.to_owned(),
@@ -134,7 +143,7 @@ fn why_down(failure: &NodeFailure) -> String {
 }
 
 /// Describes `cause` for a page that already shows "does not vote".
-fn why_not_voting(cause: &Cause) -> String {
+fn describe_not_voting(cause: &Cause) -> String {
     match cause {
         Cause::Quarantined { remaining } => {
             let seconds = remaining.as_millis().div_ceil(1000);
@@ -162,22 +171,26 @@ impl CheckedNode {
         }
     }
 
-    fn update(&mut self, response: Result<Duration, Silence>, barred: Option<Cause>) {
+    fn update(
+        &mut self,
+        response: Result<Duration, CheckFailure>,
+        not_voting_cause: Option<Cause>,
+    ) {
         let took = response.as_ref().ok().map(Duration::as_secs_f64);
         self.successes += u64::from(response.is_ok());
-        if let Err(silence) = &response
-            && silence.is_rejection
-            && self.node.detail.as_ref() != Some(&silence.detail)
+        if let Err(failure) = &response
+            && failure.is_rejection
+            && self.node.detail.as_ref() != Some(&failure.detail)
         {
             tracing::warn!(
                 node = self.node.name,
-                error = silence.detail,
+                error = failure.detail,
                 "a lock node is rejecting requests"
             );
         }
-        let (state, detail) = match (response, barred) {
-            (Err(Silence { state, detail, .. }), _) => (state, Some(detail)),
-            (Ok(_), Some(cause)) => ("not_voting", Some(why_not_voting(&cause))),
+        let (state, detail) = match (response, not_voting_cause) {
+            (Err(CheckFailure { state, detail, .. }), _) => (state, Some(detail)),
+            (Ok(_), Some(cause)) => ("not_voting", Some(describe_not_voting(&cause))),
             (Ok(_), None) => ("up", None),
         };
         let node = &mut self.node;
@@ -209,7 +222,7 @@ mod tests {
         let mut checked = CheckedNode::new(1, "first".to_owned(), client);
 
         node.stop();
-        checked.update(round_trip(&checked, false).await, None);
+        checked.update(measure_round_trip(&checked, false).await, None);
         assert_eq!(checked.node.detail.as_deref(), Some("the node is stopped"));
 
         let remaining = Duration::from_millis(4_200);

@@ -13,7 +13,7 @@ use crate::inventory::ErrorKind;
 use crate::repository::RepositoryError;
 
 /// How many records are remembered at most.
-const RECORDS: usize = 1_024;
+const MAX_TRACKED_RECORDS: usize = 1_024;
 
 /// Reports the outcomes of requests, and remembers the busiest records.
 #[derive(Debug)]
@@ -59,13 +59,13 @@ impl Requests {
         // Skip the records of a retry, because they come from the first response and may be old.
         let new = answer.iter().filter(|answer| !answer.replayed);
         new.flat_map(|answer| &answer.records)
-            .for_each(|record| self.count_use(record));
+            .for_each(|record| self.track_access(record));
     }
 
     /// Counts a read or a change of a record.
-    pub(in crate::service) fn count_use(&self, record: &StockRecord) {
+    pub(in crate::service) fn track_access(&self, record: &StockRecord) {
         let mut records = self.records();
-        if records.len() < RECORDS || records.contains_key(&record.key) {
+        if records.len() < MAX_TRACKED_RECORDS || records.contains_key(&record.key) {
             let (seen, count) = records.entry(record.key).or_insert((*record, 0));
             *count += 1;
             if record.version >= seen.version {
@@ -80,7 +80,7 @@ impl Requests {
     pub(super) fn busiest(&self, most: usize) -> Vec<StockRecord> {
         let mut records = self.records();
         let mut busiest: Vec<_> = records.values().copied().collect();
-        let has_room = records.len() <= RECORDS / 2;
+        let has_room = records.len() <= MAX_TRACKED_RECORDS / 2;
         records.retain(|_, (_, count)| {
             *count /= 2;
             has_room || *count > 0
@@ -120,11 +120,11 @@ mod tests {
     #[test]
     fn the_control_room_tracks_a_bounded_number_of_records_busiest_first() {
         let requests = Requests::new();
-        (0..5_000).for_each(|variant| requests.count_use(&record(variant, 1)));
+        (0..5_000).for_each(|variant| requests.track_access(&record(variant, 1)));
         [3, 2]
             .iter()
-            .for_each(|version| requests.count_use(&record(7, *version)));
-        assert_eq!(requests.records().len(), RECORDS);
+            .for_each(|version| requests.track_access(&record(7, *version)));
+        assert_eq!(requests.records().len(), MAX_TRACKED_RECORDS);
         let busiest = requests.busiest(3);
         assert_eq!((busiest.len(), busiest[0].key.variant_id.get()), (3, 7));
         assert_eq!(

@@ -18,9 +18,9 @@ pub(in crate::service) struct Code {
 }
 
 /// Makes a constant for each of the library's codes that the service itself responds with.
-macro_rules! of_library {
+macro_rules! library_codes {
     ($($name:ident = $code:ident,)*) => {
-        $(pub(in crate::service) const $name: Self = Self::of(LibraryCode::$code);)*
+        $(pub(in crate::service) const $name: Self = Self::from_library(LibraryCode::$code);)*
     };
 }
 
@@ -37,7 +37,7 @@ impl Code {
         meaning: "the customer would exceed the product's purchase limit",
     };
 
-    of_library! {
+    library_codes! {
         INVALID_JSON = InvalidJson,
         UNAUTHORIZED = Unauthorized,
         ORIGIN_NOT_ALLOWED = OriginNotAllowed,
@@ -60,13 +60,17 @@ impl Code {
 
     /// Every code, in the order of the statuses.
     pub(in crate::service) fn all() -> Vec<Self> {
-        let mut all: Vec<_> = LibraryCode::ALL.iter().copied().map(Self::of).collect();
+        let mut all: Vec<_> = LibraryCode::ALL
+            .iter()
+            .copied()
+            .map(Self::from_library)
+            .collect();
         all.extend([Self::FORBIDDEN, Self::LIMIT_EXCEEDED]);
         all.sort_by_key(|code| code.status);
         all
     }
 
-    const fn of(code: LibraryCode) -> Self {
+    const fn from_library(code: LibraryCode) -> Self {
         Self {
             name: code.name(),
             status: code.status(),
@@ -77,7 +81,7 @@ impl Code {
 
 impl From<LibraryCode> for Code {
     fn from(code: LibraryCode) -> Self {
-        Self::of(code)
+        Self::from_library(code)
     }
 }
 

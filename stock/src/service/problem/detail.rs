@@ -3,22 +3,22 @@
 use std::borrow::Cow;
 
 /// The characters of a word in a detail. Each valid value fits, with its quotes.
-const LONGEST_WORD: usize = 140;
+const MAX_WORD_CHARS: usize = 140;
 
 /// The characters of a detail.
-const LONGEST_DETAIL: usize = 700;
+const MAX_DETAIL_CHARS: usize = 700;
 
 /// Shortens a detail, which may quote anything that the client has sent.
-pub(super) fn shortened(detail: &str) -> String {
+pub(super) fn shorten_detail(detail: &str) -> String {
     let words = detail.split(' ');
     let words: Vec<_> = words
-        .map(|word| without_middle(word, LONGEST_WORD))
+        .map(|word| elide_middle(word, MAX_WORD_CHARS))
         .collect();
-    without_middle(&words.join(" "), LONGEST_DETAIL).into_owned()
+    elide_middle(&words.join(" "), MAX_DETAIL_CHARS).into_owned()
 }
 
 /// Keeps both ends of a long text: the start says what is wrong, and the end what is allowed.
-fn without_middle(text: &str, most: usize) -> Cow<'_, str> {
+fn elide_middle(text: &str, most: usize) -> Cow<'_, str> {
     let mut starts = text.char_indices().map(|(start, _)| start);
     match (starts.nth(most / 2), starts.nth_back(most / 2 - 1)) {
         (Some(from), Some(to)) => format!("{}…{}", &text[..from], &text[to..]).into(),

@@ -22,10 +22,10 @@ use tower::{Layer as _, ServiceExt as _, service_fn};
 use tower_http::cors::CorsLayer;
 use tracing::{Instrument as _, Level, Span, field};
 
-use self::meters::Meters;
+use self::meters::HttpMetrics;
 use self::request_body::RequestBody;
-use self::slow_requests::SlowRequests;
-use super::guard::{self, Guard};
+use self::slow_requests::SlowRequestLog;
+use super::access::{self, AccessPolicy};
 use crate::forwarding;
 use crate::metrics::Counted;
 use crate::service::app::App;
@@ -40,43 +40,43 @@ const LOG_TARGET: &str = "stock::service::layers";
 
 /// The state of the layer.
 #[derive(Debug)]
-pub(in crate::service) struct Front {
+pub(in crate::service) struct MiddlewareState {
     app: App,
-    guard: Guard,
+    access: AccessPolicy,
     /// Set if pages of other origins may read responses.
     cross_origin: Option<CorsLayer>,
     memory: BodyMemory,
-    meters: Meters,
-    slow_requests: SlowRequests,
+    meters: HttpMetrics,
+    slow_requests: SlowRequestLog,
 }
 
-impl Front {
+impl MiddlewareState {
     pub(in crate::service) fn new(app: App, tokens: Vec<Token>) -> Self {
         let origins = &app.settings.base.origins;
         Self {
-            guard: Guard::new(&app.settings.base, tokens),
-            cross_origin: (!origins.is_empty()).then(|| guard::cross_origin(origins)),
+            access: AccessPolicy::new(&app.settings.base, tokens),
+            cross_origin: (!origins.is_empty()).then(|| access::cors_layer(origins)),
             memory: BodyMemory::new(app.settings.base.body_limit),
-            meters: Meters::new(),
-            slow_requests: SlowRequests::new(app.inventory.clone()),
+            meters: HttpMetrics::new(),
+            slow_requests: SlowRequestLog::new(app.inventory.clone()),
             app,
         }
     }
 
     /// Lets the handler respond, if the request may pass. Every error becomes a problem.
-    async fn admit(&self, mut request: Request, next: Next) -> Response {
-        if let Err(problem) = self.guard.admit(&mut request) {
+    async fn handle(&self, mut request: Request, next: Next) -> Response {
+        if let Err(problem) = self.access.admit(&mut request) {
             return problem.into_response();
         }
         // Time only the write requests of clients, for the log of slow requests. Reads are left
         // out, because a long poll for changes is slow on purpose. Requests forwarded by another
         // instance are left out, because that instance logs them.
-        let is_timed = !request.method().is_safe() && is_of_client(&request);
-        let stopwatch = is_timed.then(|| self.slow_requests.time(Span::current()));
-        let waits = stopwatch.as_ref().map(|it| it.waits.clone());
+        let is_timed = !request.method().is_safe() && is_from_client(&request);
+        let stopwatch = is_timed.then(|| self.slow_requests.start_stopwatch(Span::current()));
+        let waits = stopwatch.as_ref().map(|watch| watch.waits.clone());
         let handler = waits.unwrap_or_default().scope(next.run(request));
         match AssertUnwindSafe(handler).catch_unwind().await {
-            Ok(response) => problem::to_problem(response),
+            Ok(response) => problem::errors_to_problems(response),
             Err(_) => {
                 tracing::error!(target: LOG_TARGET, "a request handler panicked");
                 Problem::internal().into_response()
@@ -85,10 +85,10 @@ impl Front {
     }
 
     /// The same with the headers for other origins. Their preflight requests need no token.
-    async fn admit_with(&self, cors: &CorsLayer, request: Request, next: Next) -> Response {
-        let admit =
-            service_fn(|request| self.admit(request, next.clone()).map(Ok::<_, Infallible>));
-        cors.layer(admit).oneshot(request).await.into_response()
+    async fn handle_with_cors(&self, cors: &CorsLayer, request: Request, next: Next) -> Response {
+        let handle =
+            service_fn(|request| self.handle(request, next.clone()).map(Ok::<_, Infallible>));
+        cors.layer(handle).oneshot(request).await.into_response()
     }
 }
 
@@ -98,25 +98,25 @@ impl Front {
 /// says that the connection is closed. So a load balancer does not reuse it. Other instances keep
 /// theirs, and hear that this one is no writer.
 pub(in crate::service) async fn serve(
-    State(front): State<Arc<Front>>,
+    State(state): State<Arc<MiddlewareState>>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let is_http1 = request.version() < Version::HTTP_2;
-    let is_of_client = is_of_client(&request);
-    let log = RequestLog::begin(&request, &front.meters);
-    let body = RequestBody::of(&mut request, &front.memory);
+    let is_from_client = is_from_client(&request);
+    let log = RequestLog::start(&request, &state.meters);
+    let body = RequestBody::take_from(&mut request, &state.memory);
     let span = log.span.clone();
-    let mut response = match &front.cross_origin {
-        Some(cors) => Box::pin(front.admit_with(cors, request, next).instrument(span)).await,
-        None => front.admit(request, next).instrument(span).await,
+    let mut response = match &state.cross_origin {
+        Some(cors) => Box::pin(state.handle_with_cors(cors, request, next).instrument(span)).await,
+        None => state.handle(request, next).instrument(span).await,
     };
-    log.end(&mut response, &front.meters);
-    let is_read = match body {
-        Some(body) => body.read_rest().await,
+    log.end(&mut response, &state.meters);
+    let is_drained = match body {
+        Some(body) => body.drain().await,
         None => true,
     };
-    if is_http1 && (!is_read || (is_of_client && front.app.is_leaving())) {
+    if is_http1 && (!is_drained || (is_from_client && state.app.is_draining())) {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);
     }
@@ -124,14 +124,14 @@ pub(in crate::service) async fn serve(
 }
 
 /// False for a request of another instance.
-fn is_of_client(request: &Request) -> bool {
+fn is_from_client(request: &Request) -> bool {
     !request.uri().path().starts_with(forwarding::PREFIX)
 }
 
 /// Responds to a request that comes before the service is open.
-pub(in crate::service) async fn serve_early(request: Request, next: Next) -> Response {
-    let meters = Meters::new();
-    let log = RequestLog::begin(&request, &meters);
+pub(in crate::service) async fn serve_during_startup(request: Request, next: Next) -> Response {
+    let meters = HttpMetrics::new();
+    let log = RequestLog::start(&request, &meters);
     let mut response = next.run(request).instrument(log.span.clone()).await;
     log.end(&mut response, &meters);
     response
@@ -144,13 +144,13 @@ struct RequestLog {
     method: Method,
     route: Option<MatchedPath>,
     is_docs: bool,
-    begun: Instant,
+    started: Instant,
     /// Also dropped if the client disconnects.
     _in_flight: Counted,
 }
 
 impl RequestLog {
-    fn begin(request: &Request, meters: &Meters) -> Self {
+    fn start(request: &Request, meters: &HttpMetrics) -> Self {
         let method = request.method();
         let path = request.uri().path();
         let id = headers::request_id(request.headers());
@@ -170,14 +170,14 @@ impl RequestLog {
             method: method.clone(),
             route: request.extensions().get().cloned(),
             is_docs: path.starts_with("/docs"),
-            begun: Instant::now(),
-            _in_flight: meters.in_flight(),
+            started: Instant::now(),
+            _in_flight: meters.track_in_flight(),
         }
     }
 
-    fn end(self, response: &mut Response, meters: &Meters) {
+    fn end(self, response: &mut Response, meters: &HttpMetrics) {
         let status = response.status().as_u16();
-        let took = self.begun.elapsed();
+        let took = self.started.elapsed();
         let code = response.extensions().get::<Code>();
         let code = code.map(|code| code.name);
         // Record the fields only if the line will be logged, because a span formats its fields at
@@ -189,6 +189,6 @@ impl RequestLog {
         }
         let route = self.route.as_ref().map(MatchedPath::as_str);
         meters.count_response(&self.method, route, status, code, took);
-        headers::complete(response.headers_mut(), self.id, self.is_docs);
+        headers::add_standard_headers(response.headers_mut(), self.id, self.is_docs);
     }
 }

@@ -21,14 +21,14 @@ use tokio_util::sync::CancellationToken;
 
 use self::activity::Activity;
 use self::connection::Connection;
-pub(in crate::service) use self::open_files::clients_that_fit;
-use self::slots::Slots;
+pub(in crate::service) use self::open_files::fit_clients_to_file_limit;
+use self::slots::ConnectionSlots;
 use super::routes::Routes;
 use crate::error_chain::chain;
 use crate::settings::{Settings, TlsFiles};
 
 /// How many connections may wait to be accepted. A client that finds the queue full loses a second.
-const BACKLOG: u32 = 1024;
+const LISTEN_BACKLOG: u32 = 1024;
 
 /// The pause after the system failed to accept a connection.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -39,10 +39,10 @@ pub(in crate::service) struct Listener {
     socket: TcpListener,
     tls: Option<TlsAcceptor>,
     idle_timeout: Duration,
-    slots: Arc<Slots>,
+    slots: Arc<ConnectionSlots>,
     /// A connection that waits for a slot. It is here so that [`accept`](Self::accept) can be
     /// cancelled.
-    without_slot: Option<TcpStream>,
+    awaiting_slot: Option<TcpStream>,
     connections: JoinSet<()>,
     pub(in crate::service) routes: Arc<Routes>,
     /// Cancelled to close each connection after its requests in flight.
@@ -59,8 +59,8 @@ impl Listener {
             socket,
             tls,
             idle_timeout: settings.idle_timeout,
-            slots: Arc::new(Slots::new(settings.clients)),
-            without_slot: None,
+            slots: Arc::new(ConnectionSlots::new(settings.clients)),
+            awaiting_slot: None,
             connections: JoinSet::new(),
             routes: Arc::new(Routes::new()),
             closing: CancellationToken::new(),
@@ -89,15 +89,15 @@ impl Listener {
     pub(in crate::service) async fn close(mut self, grace: Duration) -> bool {
         self.closing.cancel();
         drop(self.socket);
-        drop(self.without_slot);
+        drop(self.awaiting_slot);
         let ended = async { while self.connections.join_next().await.is_some() {} };
         tokio::time::timeout(grace, ended).await.is_ok()
     }
 
     async fn accept_one(&mut self) -> io::Result<()> {
-        if self.without_slot.is_none() {
+        if self.awaiting_slot.is_none() {
             let (stream, _) = self.socket.accept().await?;
-            self.without_slot = Some(stream);
+            self.awaiting_slot = Some(stream);
         }
         let connection = Connection {
             slot: self.slots.take().await,
@@ -107,7 +107,7 @@ impl Listener {
             activity: Activity::new(),
             closing: self.closing.child_token(),
         };
-        if let Some(stream) = self.without_slot.take() {
+        if let Some(stream) = self.awaiting_slot.take() {
             self.connections
                 .spawn(connection.serve(stream, self.tls.clone()));
         }
@@ -126,7 +126,7 @@ pub(in crate::service) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     // TIME_WAIT.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(BACKLOG)
+    socket.listen(LISTEN_BACKLOG)
 }
 
 /// Reads the certificate and the key for TLS.
@@ -134,7 +134,7 @@ pub(in crate::service) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// # Errors
 ///
 /// Files that cannot be read, or that do not belong together.
-pub(in crate::service) fn acceptor(files: &TlsFiles) -> anyhow::Result<TlsAcceptor> {
+pub(in crate::service) fn load_acceptor(files: &TlsFiles) -> anyhow::Result<TlsAcceptor> {
     let path = &files.certificates;
     let certificates = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
     let certificates: Vec<_> = certificates.with_context(|| path.display().to_string())?;

@@ -17,7 +17,7 @@ use serde_json::json;
 use tokio::sync::SetOnce;
 use tower::ServiceExt as _;
 
-use super::guard::{HEALTH, Spare};
+use super::access::{OverClientLimit, PROBE_PATHS};
 use super::layers;
 use crate::service::problem::{Code, Problem};
 
@@ -49,8 +49,8 @@ impl Routes {
     }
 
     /// Rejects the requests that wait, because the start has failed.
-    pub(in crate::service) fn reject(&self) {
-        self.open(not_ready());
+    pub(in crate::service) fn reject_waiting(&self) {
+        self.open(not_ready_router());
     }
 }
 
@@ -59,10 +59,10 @@ async fn respond_during_start(
     request: Request,
 ) -> Response {
     let is_http1 = request.version() < Version::HTTP_2;
-    let is_probe = HEALTH.contains(&request.uri().path());
-    let is_beyond_limit = request.extensions().get::<Spare>().is_some();
+    let is_probe = PROBE_PATHS.contains(&request.uri().path());
+    let is_beyond_limit = request.extensions().get::<OverClientLimit>().is_some();
     let router = if is_probe || is_beyond_limit {
-        not_ready()
+        not_ready_router()
     } else {
         started.wait().await.clone()
     };
@@ -78,12 +78,12 @@ async fn respond_during_start(
 }
 
 /// The routes of an instance that lives, but is not ready.
-fn not_ready() -> Router {
+fn not_ready_router() -> Router {
     let detail = "the instance is starting, and may be migrating the database";
     Router::new()
         .route("/healthz", any(async || Json(json!({"status": "ok"}))))
         .fallback(async move || {
             Problem::unavailable(Code::NOT_READY, detail, Duration::from_secs(1))
         })
-        .layer(from_fn(layers::serve_early))
+        .layer(from_fn(layers::serve_during_startup))
 }

@@ -8,14 +8,14 @@ use crate::service::problem::Problem;
 use crate::settings::Scope;
 
 /// The routes that `read` and `order` may get.
-const RECORDS: [&str; 3] = [
+const RECORD_READ_ROUTES: [&str; 3] = [
     "/v1/levels",
     "/v1/stocks",
     "/v1/stocks/{variant_id}/{warehouse_id}",
 ];
 
 /// The routes that `order` may get, too.
-const ORDERS: [&str; 4] = [
+const ORDER_READ_ROUTES: [&str; 4] = [
     "/v1/orders/{order_id}",
     "/v1/stocks/{variant_id}/{warehouse_id}/holds",
     "/v1/orders/{order_id}/holds",
@@ -35,14 +35,16 @@ pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result
     let is_allowed = match scope {
         Scope::Admin => true,
         Scope::Monitor => is_get,
-        Scope::Read => is_get && RECORDS.contains(&route),
-        Scope::Order if is_get => RECORDS.contains(&route) || ORDERS.contains(&route),
+        Scope::Read => is_get && RECORD_READ_ROUTES.contains(&route),
+        Scope::Order if is_get => {
+            RECORD_READ_ROUTES.contains(&route) || ORDER_READ_ROUTES.contains(&route)
+        }
         Scope::Order => method == Method::POST && changes_an_order(route, path),
     };
     if is_allowed {
         return Ok(());
     }
-    Err(forbidden(scope, &format!("{method} {path}")))
+    Err(forbidden_problem(scope, &format!("{method} {path}")))
 }
 
 /// Checks the operation of each line of a basket.
@@ -58,7 +60,7 @@ pub(in crate::service) fn check_lines<'a>(
         };
         if !is_allowed {
             let line = format!("`{operation}` in operations[{index}]");
-            return Err(forbidden(scope, &line).in_line(index + 1));
+            return Err(forbidden_problem(scope, &line).with_line(index + 1));
         }
     }
     Ok(())
@@ -84,7 +86,7 @@ fn changes_an_order(route: &str, path: &str) -> bool {
         || (subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation))
 }
 
-fn forbidden(scope: Scope, request: &str) -> Problem {
+fn forbidden_problem(scope: Scope, request: &str) -> Problem {
     let allowed = match scope {
         Scope::Read => "read and list records".to_owned(),
         Scope::Order => format!(

@@ -6,18 +6,19 @@ use axum::http::header::ACCEPT;
 /// Whether the client names the stream, and likes it better than JSON. If it names both alike, it
 /// gets JSON.
 pub(super) fn prefers_stream(headers: &HeaderMap) -> bool {
-    let Some(stream) = quality(headers, "text/event-stream").filter(|stream| *stream > 0.0) else {
+    let Some(stream) = accept_weight(headers, "text/event-stream").filter(|stream| *stream > 0.0)
+    else {
         return false;
     };
-    if let Some(json) = quality(headers, "application/json") {
+    if let Some(json) = accept_weight(headers, "application/json") {
         return stream > json;
     }
-    let any = quality(headers, "application/*").or_else(|| quality(headers, "*/*"));
+    let any = accept_weight(headers, "application/*").or_else(|| accept_weight(headers, "*/*"));
     any.is_none_or(|any| stream >= any)
 }
 
 /// The weight that the client gives to this media range, if it names it.
-fn quality(headers: &HeaderMap, media_range: &str) -> Option<f32> {
+fn accept_weight(headers: &HeaderMap, media_range: &str) -> Option<f32> {
     let lines = headers.get_all(ACCEPT).iter();
     let lines = lines.filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).find_map(|item| {

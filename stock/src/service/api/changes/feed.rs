@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, OnceCell};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::service::api::response::{ChangeList, LogItem};
-use crate::service::app::Shared;
+use crate::service::app::AppState;
 use crate::service::problem::{Code, Problem};
 use crate::store::feed::{ChangeCursor, Head};
 
@@ -16,16 +16,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The latest read of the head.
 #[derive(Debug, Default)]
-pub(super) struct Feed(Mutex<Option<Arc<Reading>>>);
+pub(super) struct Feed(Mutex<Option<Arc<HeadRead>>>);
 
 /// A response to a consumer.
 #[derive(Debug)]
-pub(super) struct Delivery {
+pub(super) struct FeedResponse {
     pub(super) list: ChangeList,
     pub(super) next: ChangeCursor,
 }
 
-impl Delivery {
+impl FeedResponse {
     fn new(items: Vec<LogItem>, next: ChangeCursor) -> Arc<Self> {
         let next_cursor = next.to_string();
         let list = ChangeList { items, next_cursor };
@@ -35,53 +35,55 @@ impl Delivery {
 
 /// A read of the head.
 #[derive(Debug)]
-struct Reading {
-    began: Instant,
+struct HeadRead {
+    started_at: Instant,
     head: Head,
-    ended: Instant,
+    finished_at: Instant,
     /// The page that was asked for last. Waiting consumers have the same cursor, so they share it.
-    page: Mutex<Arc<Page>>,
+    page: Mutex<Arc<SharedPage>>,
 }
 
 /// The changes after a cursor, which the first consumer reads for all. `None` if some were pruned.
 #[derive(Debug, Default)]
-struct Page {
+struct SharedPage {
     after: ChangeCursor,
-    changes: OnceCell<Option<Arc<Delivery>>>,
+    changes: OnceCell<Option<Arc<FeedResponse>>>,
 }
 
 impl Feed {
     /// Returns only a cursor, after the changes that the log has now.
-    pub(super) async fn newest(&self, app: &Shared) -> Result<Arc<Delivery>, Problem> {
+    pub(super) async fn latest_cursor(&self, app: &AppState) -> Result<Arc<FeedResponse>, Problem> {
         let arrived = Instant::now();
-        let reading = self.reading(app, |it| it.began > arrived).await?;
-        Ok(Delivery::new(Vec::new(), reading.head.decided.clone()))
+        let reading = self
+            .recent_head_read(app, |read| read.started_at > arrived)
+            .await?;
+        Ok(FeedResponse::new(Vec::new(), reading.head.decided.clone()))
     }
 
     /// Returns the changes after a cursor. Waits for a change until `wait` is over or the service
     /// ends.
     pub(super) async fn next(
         &self,
-        app: &Shared,
+        app: &AppState,
         mut cursor: ChangeCursor,
         wait: Duration,
-    ) -> Result<Arc<Delivery>, Problem> {
+    ) -> Result<Arc<FeedResponse>, Problem> {
         let arrived = Instant::now();
         loop {
             // The head is the position up to which the change log can be delivered. Reading it can
             // cost a database commit, so a consumer that is willing to wait reuses a recent
             // reading. Read it again if the consumer's cursor is already past that head, which
             // happens if another instance issued the cursor.
-            let is_usable = |reading: &Reading| {
+            let is_usable = |reading: &HeadRead| {
                 if wait.is_zero() {
-                    return reading.began > arrived;
+                    return reading.started_at > arrived;
                 }
-                let can_judge = reading.head.knows(&cursor) || reading.began > arrived;
-                can_judge && reading.ended.elapsed() < POLL_INTERVAL
+                let covers_cursor = reading.head.knows(&cursor) || reading.started_at > arrived;
+                covers_cursor && reading.finished_at.elapsed() < POLL_INTERVAL
             };
-            let reading = self.reading(app, is_usable).await?;
+            let reading = self.recent_head_read(app, is_usable).await?;
             let changes = reading.changes(app, cursor).await?;
-            let next_read = reading.ended + POLL_INTERVAL;
+            let next_read = reading.finished_at + POLL_INTERVAL;
             if !changes.list.items.is_empty() || next_read > arrived + wait {
                 return Ok(changes);
             }
@@ -94,11 +96,11 @@ impl Feed {
     }
 
     /// Returns the latest read of the head if it is usable, and otherwise a new one.
-    async fn reading(
+    async fn recent_head_read(
         &self,
-        app: &Shared,
-        is_usable: impl Fn(&Reading) -> bool,
-    ) -> Result<Arc<Reading>, Problem> {
+        app: &AppState,
+        is_usable: impl Fn(&HeadRead) -> bool,
+    ) -> Result<Arc<HeadRead>, Problem> {
         let latest = timeout(app.settings.base.request_timeout, self.0.lock()).await;
         let mut latest = latest.map_err(|_| Problem::overloaded())?;
         let earlier = match &*latest {
@@ -106,19 +108,23 @@ impl Feed {
             Some(reading) => reading.head.clone(),
             None => Head::default(),
         };
-        let began = Instant::now();
-        let reading = Reading {
-            began,
+        let started_at = Instant::now();
+        let reading = HeadRead {
+            started_at,
             head: app.read(app.inventory.feed_head(&earlier)).await?,
-            ended: Instant::now(),
+            finished_at: Instant::now(),
             page: Mutex::default(),
         };
         Ok(latest.insert(Arc::new(reading)).clone())
     }
 }
 
-impl Reading {
-    async fn changes(&self, app: &Shared, after: ChangeCursor) -> Result<Arc<Delivery>, Problem> {
+impl HeadRead {
+    async fn changes(
+        &self,
+        app: &AppState,
+        after: ChangeCursor,
+    ) -> Result<Arc<FeedResponse>, Problem> {
         let gone = |cause: &str| {
             let detail = format!("{cause}: get a new cursor, and read all records again");
             Problem::new(Code::CHANGES_PRUNED, detail)
@@ -139,7 +145,7 @@ impl Reading {
                 return Ok(None);
             };
             let items = changes.items.into_iter().map(Into::into).collect();
-            Ok(Some(Delivery::new(items, changes.next)))
+            Ok(Some(FeedResponse::new(items, changes.next)))
         };
         let changes = page.changes.get_or_try_init(|| app.read(read)).await?;
         changes
@@ -147,10 +153,10 @@ impl Reading {
             .ok_or_else(|| gone("changes after the cursor were pruned"))
     }
 
-    async fn page(&self, after: ChangeCursor) -> Arc<Page> {
+    async fn page(&self, after: ChangeCursor) -> Arc<SharedPage> {
         let mut page = self.page.lock().await;
         if page.after != after {
-            *page = Arc::new(Page {
+            *page = Arc::new(SharedPage {
                 after,
                 changes: OnceCell::new(),
             });

@@ -1,23 +1,23 @@
 //! The error responses in the OpenAPI description.
 
 use utoipa::openapi::{
-    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Response as Documented,
+    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Response as OpenApiResponse,
     ResponseBuilder, Type,
 };
 
 use crate::service::problem::Code;
 use crate::service::problem::{MEDIA_TYPE, Problem};
-use crate::service::server::guard::HEALTH;
+use crate::service::server::access::PROBE_PATHS;
 
 /// Adds the possible errors of each request to its description.
-pub(in crate::service::api) fn describe(description: &mut OpenApi) {
+pub(in crate::service::api) fn add_error_responses(description: &mut OpenApi) {
     for (path, item) in &mut description.paths.paths {
         for operation in [&mut item.get, &mut item.put, &mut item.post]
             .into_iter()
             .flatten()
         {
             let mut statuses = vec![500];
-            if !HEALTH.contains(&path.as_str()) {
+            if !PROBE_PATHS.contains(&path.as_str()) {
                 statuses.extend([401, 403, 421, 503]);
             }
             if path.contains('{') {
@@ -31,7 +31,7 @@ pub(in crate::service::api) fn describe(description: &mut OpenApi) {
                 statuses.extend([400, 404, 408, 409, 413, 415]);
             }
             for status in statuses {
-                let problem = || RefOr::T(document(status));
+                let problem = || RefOr::T(problem_response(status));
                 operation
                     .responses
                     .responses
@@ -42,7 +42,7 @@ pub(in crate::service::api) fn describe(description: &mut OpenApi) {
     }
 }
 
-fn document(status: u16) -> Documented {
+fn problem_response(status: u16) -> OpenApiResponse {
     let code = Code::all().into_iter().find(|code| code.status == status);
     let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning).body()));
     let content = ContentBuilder::new()
@@ -50,7 +50,7 @@ fn document(status: u16) -> Documented {
         .example(example)
         .build();
     let response = ResponseBuilder::new()
-        .description(meanings(status))
+        .description(describe_codes(status))
         .content(MEDIA_TYPE, content);
     let header = |kind: Type, text: &str| {
         HeaderBuilder::new()
@@ -70,7 +70,7 @@ fn document(status: u16) -> Documented {
 }
 
 /// Every code with this status, and its meaning.
-fn meanings(status: u16) -> String {
+fn describe_codes(status: u16) -> String {
     Code::all()
         .into_iter()
         .filter(|code| code.status == status)

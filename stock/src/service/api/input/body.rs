@@ -10,17 +10,17 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_path_to_error::Segment;
 
-use super::url_fields::{CheckedInUrl, UrlFields};
+use super::url_fields::{BodyOnlyFields, UrlFields};
 use crate::engine::{Wait, Waits};
 use crate::service::app::{App, WritePermit};
-use crate::service::memory::Allowance;
+use crate::service::memory::MemoryReservation;
 use crate::service::problem::{Code, Problem};
 
 /// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
 const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
 
 /// The most bytes of an invalid body that is still compared with its URL.
-const SMALL: usize = 16 << 10;
+const MAX_INVALID_BODY_TO_REPARSE: usize = 16 << 10;
 
 /// Windows programs begin UTF-8 with these bytes.
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
@@ -39,26 +39,26 @@ pub(in crate::service::api) trait LineCount {
     }
 }
 
-impl<T: DeserializeOwned + CheckedInUrl + LineCount> FromRequest<App> for Body<T> {
+impl<T: DeserializeOwned + BodyOnlyFields + LineCount> FromRequest<App> for Body<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
-        let permit = app.permit_write(request.extensions().get().cloned())?;
+        let permit = app.acquire_write_permit(request.extensions().get().cloned())?;
         check_headers(request.headers())?;
-        let in_url = UrlFields::of::<T>(&request);
-        let read = read(request, app.settings.base.body_limit);
+        let in_url = UrlFields::from_request::<T>(&request);
+        let read = read_body(request, app.settings.base.body_limit);
         let bytes = tokio::time::timeout(app.settings.base.request_timeout, read)
             .await
             .map_err(|_| {
                 Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time")
             })??;
         Waits::current().begin(Wait::Database);
-        let text = utf8(&bytes)?;
+        let text = check_utf8(&bytes)?;
         let body = parse(text);
         // NOTE: the check of the URL's fields parses the body again, into a `serde_json::Value`. Do
         // that only if the body is valid or small. Unlike `T`, a `Value` accepts lists of any
         // length, so a large invalid body could use a lot of memory.
-        if !in_url.is_empty() && (body.is_ok() || text.len() <= SMALL) {
+        if !in_url.is_empty() && (body.is_ok() || text.len() <= MAX_INVALID_BODY_TO_REPARSE) {
             in_url.check(&parse(text)?)?;
         }
         let body: T = body?;
@@ -66,7 +66,7 @@ impl<T: DeserializeOwned + CheckedInUrl + LineCount> FromRequest<App> for Body<T
             memory.grow_to_parsed(text.len(), body.line_count())?;
         }
         if may_have_unnamed_list(text) {
-            reject_fields_by_position(&parse(text)?)?;
+            reject_positional_fields(&parse(text)?)?;
         }
         Ok(Self(body, permit))
     }
@@ -87,14 +87,14 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
     let encodings = text(CONTENT_ENCODING);
     let mut encodings = encodings.split(',').map(str::trim);
     match encodings.find(|encoding| COMPRESSIONS.contains(encoding)) {
-        Some(compression) => Err(compressed(compression)),
+        Some(compression) => Err(compression_problem(compression)),
         None => Ok(()),
     }
 }
 
 /// Copies the body into one buffer. To keep its parts would keep a buffer of the connection for
 /// each.
-async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
+async fn read_body(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let too_large = || {
         let detail = format!("the body exceeds the limit of {limit} bytes");
         Problem::new(Code::PAYLOAD_TOO_LARGE, detail)
@@ -104,7 +104,7 @@ async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     if announced.is_some_and(|length| length > limit) {
         return Err(too_large());
     }
-    let allowance = request.extensions().get::<Allowance>().cloned();
+    let reservation = request.extensions().get::<MemoryReservation>().cloned();
     let mut parts = request.into_body().into_data_stream();
     let mut bytes = Vec::new();
     while let Some(part) = parts.next().await {
@@ -116,17 +116,17 @@ async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
             return Err(too_large());
         }
         bytes.extend_from_slice(&part);
-        if let Some(allowance) = &allowance {
-            allowance.grow_to(bytes.capacity())?;
+        if let Some(reservation) = &reservation {
+            reservation.grow_to(bytes.capacity())?;
         }
     }
     Ok(bytes)
 }
 
 /// Drops a byte order mark. Rejects other encodings that the first bytes reveal.
-fn utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
+fn check_utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
     match bytes {
-        [0x1F, 0x8B, ..] => Err(compressed("gzip")),
+        [0x1F, 0x8B, ..] => Err(compression_problem("gzip")),
         [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
             let detail = "the body is UTF-16; send it as UTF-8";
             Err(Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail))
@@ -135,17 +135,17 @@ fn utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
     }
 }
 
-fn compressed(compression: &str) -> Problem {
+fn compression_problem(compression: &str) -> Problem {
     let detail = format!("the body is compressed with {compression}; send it uncompressed");
     Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail)
 }
 
 fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
-    serde_json::from_slice(text).map_err(|error| explain::<T>(text, &error))
+    serde_json::from_slice(text).map_err(|error| explain_parse_error::<T>(text, &error))
 }
 
 /// Parses an invalid body again, to name the path of its mistake. That is too slow for every body.
-fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Problem {
+fn explain_parse_error<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Problem {
     let invalid_json = |error: &dyn Display| {
         let detail = format!("Failed to parse the request body as JSON: {error}");
         Problem::new(Code::INVALID_JSON, detail)
@@ -162,7 +162,7 @@ fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Probl
     let problem = Problem::invalid(error.to_string());
     let mut path = error.path().iter();
     match (path.next(), path.next()) {
-        (Some(Segment::Map { .. }), Some(Segment::Seq { index })) => problem.in_line(index + 1),
+        (Some(Segment::Map { .. }), Some(Segment::Seq { index })) => problem.with_line(index + 1),
         _ => problem,
     }
 }
@@ -176,7 +176,7 @@ fn may_have_unnamed_list(text: &[u8]) -> bool {
 
 /// Rejects a list in place of the body or of one of its lines. serde would fill the fields in their
 /// order.
-fn reject_fields_by_position(body: &Value) -> Result<(), Problem> {
+fn reject_positional_fields(body: &Value) -> Result<(), Problem> {
     let rejected = |part: &str| {
         let detail = format!("{part} is a list; expected a JSON object with named fields");
         Problem::invalid(detail)
@@ -187,7 +187,7 @@ fn reject_fields_by_position(body: &Value) -> Result<(), Problem> {
     for (name, field) in fields {
         let mut lines = field.as_array().into_iter().flatten();
         if let Some(index) = lines.position(Value::is_array) {
-            return Err(rejected(&format!("{name}[{index}]")).in_line(index + 1));
+            return Err(rejected(&format!("{name}[{index}]")).with_line(index + 1));
         }
     }
     Ok(())

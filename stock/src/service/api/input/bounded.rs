@@ -9,18 +9,18 @@ use serde::de::{Error, IgnoredAny, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 /// An item of a list in a body.
-pub(in crate::service::api) trait Listed {
+pub(in crate::service::api) trait ListElement {
     /// The most items of a list.
-    const MOST: usize;
+    const MAX_COUNT: usize;
     /// What an error calls the items.
-    const PLURAL: &str;
+    const PLURAL_NAME: &str;
 }
 
 /// A list that is rejected while it is parsed if it has too many items.
 #[derive(Debug)]
-pub(in crate::service::api) struct Bounded<T>(Vec<T>);
+pub(in crate::service::api) struct BoundedList<T>(Vec<T>);
 
-impl<T> Deref for Bounded<T> {
+impl<T> Deref for BoundedList<T> {
     type Target = [T];
 
     fn deref(&self) -> &[T] {
@@ -28,7 +28,7 @@ impl<T> Deref for Bounded<T> {
     }
 }
 
-impl<'de, T: Listed + Deserialize<'de>> Deserialize<'de> for Bounded<T> {
+impl<'de, T: ListElement + Deserialize<'de>> Deserialize<'de> for BoundedList<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_seq(ListVisitor(PhantomData))
     }
@@ -36,29 +36,29 @@ impl<'de, T: Listed + Deserialize<'de>> Deserialize<'de> for Bounded<T> {
 
 struct ListVisitor<T>(PhantomData<T>);
 
-impl<'de, T: Listed + Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
-    type Value = Bounded<T>;
+impl<'de, T: ListElement + Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
+    type Value = BoundedList<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a list of {}", T::PLURAL)
+        write!(f, "a list of {}", T::PLURAL_NAME)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Bounded<T>, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<BoundedList<T>, A::Error> {
         let mut items = Vec::new();
-        while items.len() < T::MOST {
+        while items.len() < T::MAX_COUNT {
             match list.next_element()? {
                 Some(item) => items.push(item),
-                None => return Ok(Bounded(items)),
+                None => return Ok(BoundedList(items)),
             }
         }
         let mut count = items.len();
         while list.next_element::<IgnoredAny>()?.is_some() {
             count += 1;
         }
-        if count > T::MOST {
-            let error = format_args!("{count} {}; expected 1 to {}", T::PLURAL, T::MOST);
+        if count > T::MAX_COUNT {
+            let error = format_args!("{count} {}; expected 1 to {}", T::PLURAL_NAME, T::MAX_COUNT);
             return Err(A::Error::custom(error));
         }
-        Ok(Bounded(items))
+        Ok(BoundedList(items))
     }
 }

@@ -10,7 +10,7 @@ use utoipa::IntoParams;
 use crate::domain::request::RequestId;
 use crate::service::problem::Problem;
 
-pub(super) const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
+pub(super) const IDEMPOTENCY_KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// The header for the request id, if the body has none.
 #[derive(IntoParams)]
@@ -29,19 +29,24 @@ pub(in crate::service::api) struct IdempotencyKey {
 }
 
 /// The values of that header in a request.
-pub(in crate::service::api) struct SentKeys(Vec<HeaderValue>);
+pub(in crate::service::api) struct IdempotencyHeaders(Vec<HeaderValue>);
 
-impl<S: Sync> FromRequestParts<S> for SentKeys {
+impl<S: Sync> FromRequestParts<S> for IdempotencyHeaders {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
         Ok(Self(
-            parts.headers.get_all(HEADER).iter().cloned().collect(),
+            parts
+                .headers
+                .get_all(IDEMPOTENCY_KEY_HEADER)
+                .iter()
+                .cloned()
+                .collect(),
         ))
     }
 }
 
-impl SentKeys {
+impl IdempotencyHeaders {
     /// The request id, from the body or the header. It is required, because many clients retry a
     /// request automatically after a 503, and would change the stock twice.
     pub(in crate::service::api) fn request_id(
@@ -49,7 +54,7 @@ impl SentKeys {
         body: Option<&str>,
     ) -> Result<RequestId, Problem> {
         let header = self.0.first().map(|key| key.to_str().unwrap_or_default());
-        let differ = |(body, header)| !is_key_of(body, header);
+        let differ = |(body, header)| !header_matches_id(body, header);
         if self.0.len() > 1 || body.zip(header).is_some_and(differ) {
             return Err(Problem::invalid(
                 "`request_id` and the `Idempotency-Key` header have different ids",
@@ -64,7 +69,7 @@ impl SentKeys {
 
 /// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft
 /// writes it.
-fn is_key_of(id: &str, header: &str) -> bool {
+fn header_matches_id(id: &str, header: &str) -> bool {
     let escaped = || id.replace('\\', "\\\\").replace('"', "\\\"");
     header == id || header == format!("\"{}\"", escaped())
 }

@@ -13,14 +13,14 @@ use crate::service::problem::Problem;
 pub(in crate::service::api) const MAX_SKUS: usize = 100;
 
 /// A parameter that may be repeated, and how many values a route takes.
-pub(in crate::service::api) type Repeated = (&'static str, RangeInclusive<usize>);
+pub(in crate::service::api) type RepeatedParameter = (&'static str, RangeInclusive<usize>);
 
 /// Returns the values of each `repeated` parameter, and the other parameters.
 ///
 /// An unknown parameter is reported first, because it may be the misspelt name of a missing one.
-pub(in crate::service::api) fn repeated_and_others<T: DeserializeOwned, const N: usize>(
+pub(in crate::service::api) fn parse_query_with_lists<T: DeserializeOwned, const N: usize>(
     uri: &Uri,
-    repeated: &[Repeated; N],
+    repeated: &[RepeatedParameter; N],
 ) -> Result<([Vec<String>; N], T), Problem> {
     let mut lists = [const { Vec::new() }; N];
     let mut others = form_urlencoded::Serializer::new(String::new());

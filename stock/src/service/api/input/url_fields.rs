@@ -6,11 +6,11 @@ use axum::extract::Request;
 use serde_json::Value;
 use url::form_urlencoded;
 
-use super::idempotency_key::HEADER;
+use super::idempotency_key::IDEMPOTENCY_KEY_HEADER;
 use crate::service::problem::Problem;
 
 /// A type of body.
-pub(in crate::service::api) trait CheckedInUrl {
+pub(in crate::service::api) trait BodyOnlyFields {
     /// The fields of the body and of its lines whose values in the URL must agree with the body.
     ///
     /// NOTE: a released list must not grow, because clients may send parameters with any other
@@ -23,9 +23,14 @@ pub(super) struct UrlFields(BTreeMap<&'static str, BTreeSet<String>>);
 
 impl UrlFields {
     /// Leaves out empty values, and a request id that the header `Idempotency-Key` has too.
-    pub(super) fn of<T: CheckedInUrl>(request: &Request) -> Self {
+    pub(super) fn from_request<T: BodyOnlyFields>(request: &Request) -> Self {
         let query = request.uri().query().unwrap_or_default();
-        let is_key = |id: &str| request.headers().get(HEADER).is_some_and(|key| key == id);
+        let is_key = |id: &str| {
+            request
+                .headers()
+                .get(IDEMPOTENCY_KEY_HEADER)
+                .is_some_and(|key| key == id)
+        };
         let mut fields = BTreeMap::<_, BTreeSet<_>>::new();
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
             if value.is_empty() || (name == "request_id" && is_key(&value)) {
@@ -50,7 +55,7 @@ impl UrlFields {
         let misplaced: Vec<_> = self
             .0
             .iter()
-            .filter(|(name, in_url)| **in_url != values_of(body, name))
+            .filter(|(name, in_url)| **in_url != field_values(body, name))
             .map(|(name, _)| format!("`{name}`"))
             .collect();
         if misplaced.is_empty() {
@@ -64,17 +69,17 @@ impl UrlFields {
 }
 
 /// The values of a field in the body and in its lines, as a URL has them.
-fn values_of(body: &Value, name: &str) -> BTreeSet<String> {
+fn field_values(body: &Value, name: &str) -> BTreeSet<String> {
     let fields = body.as_object().into_iter().flat_map(|body| body.values());
     let lines = fields.filter_map(Value::as_array).flatten();
     let values = lines.chain([body]).filter_map(|object| object.get(name));
     values
         .filter(|value| !value.is_null())
-        .map(as_in_url)
+        .map(to_url_text)
         .collect()
 }
 
-fn as_in_url(value: &Value) -> String {
+fn to_url_text(value: &Value) -> String {
     match value {
         Value::String(text) => without_zero_fraction(text),
         _ => without_zero_fraction(&value.to_string()),

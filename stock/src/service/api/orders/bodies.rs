@@ -9,8 +9,10 @@ use crate::domain::operation::Quantity;
 use crate::domain::request::{MAX_ORDER_RECORDS, MAX_WAREHOUSES};
 use crate::domain::sku::Sku;
 use crate::inventory::{Call, Line, LockOrder, MoveOrder, Order, RecordName};
-use crate::service::api::input::{Bounded, CheckedInUrl, LineCount, Listed, SentKeys};
-use crate::service::api::lines::{each_line, record_name};
+use crate::service::api::input::{
+    BodyOnlyFields, BoundedList, IdempotencyHeaders, LineCount, ListElement,
+};
+use crate::service::api::lines::{convert_lines, record_name};
 use crate::service::api::numbers::{IdInput, Number, OrderIdInput};
 use crate::service::problem::Problem;
 
@@ -18,7 +20,7 @@ use crate::service::problem::Problem;
 /// order.
 ///
 /// OpenAPI lists the fields sorted by name, so their order here does not reach generated clients.
-macro_rules! body {
+macro_rules! order_body {
     ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
         #[derive(Debug, Deserialize, ToSchema)]
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
@@ -39,7 +41,7 @@ macro_rules! body {
 
         impl $name {
             /// Adds the request id, the reason and the reference to a call.
-            pub(super) fn with_options<'a, A>(&self, call: Call<'a, A>, sent: &SentKeys) -> Result<Call<'a, A>, Problem> {
+            pub(super) fn with_options<'a, A>(&self, call: Call<'a, A>, sent: &IdempotencyHeaders) -> Result<Call<'a, A>, Problem> {
                 let id = sent.request_id(self.request_id.as_deref())?;
                 let mut call = call.request_id(id.as_str());
                 if let Some(reason) = &self.reason {
@@ -54,14 +56,14 @@ macro_rules! body {
     };
 }
 
-body! {
+order_body! {
     /// A request to lock the lines of an order.
     #[schema(example = json!({"request_id": "order-44-lock", "expires_in": 900, "customer": "drop-7:c17",
         "lines": [{"sku": "TEE-M", "quantity": 2, "limit": 2}, {"sku": "MUG", "quantity": 1}]}))]
     OrderLock {
         /// The lines, in the order in which to lock them.
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
-        lines: Bounded<OrderLineInput>,
+        lines: BoundedList<OrderLineInput>,
         /// Your id for the customer, required if a line has a `limit`. An order's first lock fixes
         /// its customer, and later locks may omit it. If the first lock names none, only a lock
         /// with `replace` can add one, and only while nothing is paid. A number is read as its
@@ -78,32 +80,32 @@ body! {
     }
 }
 
-body! {
+order_body! {
     /// A request to cancel an order.
     #[schema(example = json!({"request_id": "order-44-cancel"}))]
     OrderCancellation {}
 }
 
-body! {
+order_body! {
     /// A request that moves the units of an order.
     #[schema(example = json!({"request_id": "order-44-paid"}))]
     OrderMove {
         /// The units to move. If you omit this field, the request moves all the order's units.
         #[schema(value_type = Option<Vec<OrderLineInput>>, min_items = 1, max_items = 500)]
-        lines: Option<Bounded<OrderLineInput>>,
+        lines: Option<BoundedList<OrderLineInput>>,
     }
 }
 
-body! {
+order_body! {
     /// A request to restock shipped units.
     #[schema(example = json!({"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}))]
     OrderReturn {
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
-        lines: Bounded<OrderLineInput>,
+        lines: BoundedList<OrderLineInput>,
     }
 }
 
-body! {
+order_body! {
     /// A request to change when an order expires.
     #[schema(example = json!({"request_id": "order-44-extend", "expires_in": 600}))]
     OrderExtension {
@@ -118,7 +120,7 @@ impl LineCount for OrderLock {
     }
 }
 
-impl CheckedInUrl for OrderLock {
+impl BodyOnlyFields for OrderLock {
     const FIELDS: &[&str] = &[
         "request_id",
         "expires_in",
@@ -135,13 +137,13 @@ impl LineCount for OrderMove {
     }
 }
 
-impl CheckedInUrl for OrderMove {
+impl BodyOnlyFields for OrderMove {
     const FIELDS: &[&str] = &["request_id"];
 }
 
 impl LineCount for OrderCancellation {}
 
-impl CheckedInUrl for OrderCancellation {
+impl BodyOnlyFields for OrderCancellation {
     const FIELDS: &[&str] = &["request_id"];
 }
 
@@ -151,13 +153,13 @@ impl LineCount for OrderReturn {
     }
 }
 
-impl CheckedInUrl for OrderReturn {
+impl BodyOnlyFields for OrderReturn {
     const FIELDS: &[&str] = &["request_id"];
 }
 
 impl LineCount for OrderExtension {}
 
-impl CheckedInUrl for OrderExtension {
+impl BodyOnlyFields for OrderExtension {
     const FIELDS: &[&str] = &["request_id", "expires_in"];
 }
 
@@ -177,7 +179,7 @@ pub(super) struct OrderLineInput {
     /// A list to use instead of `warehouse_id`. A lock picks the first warehouse that has the
     /// whole quantity.
     #[schema(value_type = Option<Vec<IdInput>>, min_items = 1, max_items = 16)]
-    warehouse_ids: Option<Bounded<Warehouse>>,
+    warehouse_ids: Option<BoundedList<Warehouse>>,
     /// Number of units.
     quantity: Number,
     /// Skips a warehouse, or rejects the line, if locking would leave fewer than this many units
@@ -188,18 +190,18 @@ pub(super) struct OrderLineInput {
     limit: Option<Number>,
 }
 
-impl Listed for OrderLineInput {
-    const MOST: usize = MAX_ORDER_RECORDS;
-    const PLURAL: &str = "lines";
+impl ListElement for OrderLineInput {
+    const MAX_COUNT: usize = MAX_ORDER_RECORDS;
+    const PLURAL_NAME: &str = "lines";
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(transparent)]
 struct Warehouse(Number);
 
-impl Listed for Warehouse {
-    const MOST: usize = MAX_WAREHOUSES;
-    const PLURAL: &str = "warehouses";
+impl ListElement for Warehouse {
+    const MAX_COUNT: usize = MAX_WAREHOUSES;
+    const PLURAL_NAME: &str = "warehouses";
 }
 
 /// The lines of a body.
@@ -209,7 +211,7 @@ pub(super) struct Lines<'a>(&'a [OrderLineInput]);
 impl<'a> Lines<'a> {
     /// Eight `warehouse_ids` take as much memory as a line, and count as one more.
     fn count(self) -> usize {
-        let lists = self.0.iter().filter_map(|it| it.warehouse_ids.as_ref());
+        let lists = self.0.iter().filter_map(|line| line.warehouse_ids.as_ref());
         self.0.len() + lists.map(|ids| ids.len()).sum::<usize>() / 8
     }
 
@@ -219,24 +221,24 @@ impl<'a> Lines<'a> {
     }
 
     /// Adds the SKU of its line to an error.
-    pub(super) fn name_sku_in(self, problem: Problem) -> Problem {
+    pub(super) fn add_sku_to(self, problem: Problem) -> Problem {
         match problem.line().and_then(|line| self.0.get(line - 1)) {
-            Some(line) => line.name_sku_in(problem),
+            Some(line) => line.add_sku_to(problem),
             None => problem,
         }
     }
 
     /// `keep` counts for the lines that have none.
-    fn checked(self, keep: Option<Quantity>) -> Result<Vec<Line>, Problem> {
-        each_line(self.0, |line| line.line(keep))
+    fn validate(self, keep: Option<Quantity>) -> Result<Vec<Line>, Problem> {
+        convert_lines(self.0, |line| line.line(keep))
     }
 }
 
 impl OrderLock {
     pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, LockOrder>, Problem> {
-        let expires_in = self.expires_in.as_ref().map(seconds).transpose()?;
+        let expires_in = self.expires_in.as_ref().map(parse_expires_in).transpose()?;
         let keep = self.keep.as_ref().map(Number::keep).transpose()?;
-        let mut call = order.lock(self.lines().checked(keep)?);
+        let mut call = order.lock(self.lines().validate(keep)?);
         if let Some(expires_in) = expires_in {
             call = call.expires_in(expires_in);
         }
@@ -263,7 +265,7 @@ impl OrderMove {
         if self.lines.is_none() {
             return Ok(call);
         }
-        Ok(call.lines(self.lines().checked(None)?))
+        Ok(call.lines(self.lines().validate(None)?))
     }
 
     pub(super) fn lines(&self) -> Lines<'_> {
@@ -273,7 +275,7 @@ impl OrderMove {
 
 impl OrderReturn {
     pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
-        Ok(order.return_lines(self.lines().checked(None)?))
+        Ok(order.return_lines(self.lines().validate(None)?))
     }
 
     pub(super) fn lines(&self) -> Lines<'_> {
@@ -289,7 +291,7 @@ impl OrderCancellation {
 
 impl OrderExtension {
     pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
-        Ok(order.extend(seconds(&self.expires_in)?))
+        Ok(order.extend(parse_expires_in(&self.expires_in)?))
     }
 
     pub(super) fn lines(&self) -> Lines<'_> {
@@ -300,8 +302,8 @@ impl OrderExtension {
 impl OrderLineInput {
     /// `keep` counts unless the line has its own.
     fn line(&self, keep: Option<Quantity>) -> Result<Line, Problem> {
-        let line = self.line_of(self.record_name()?, keep);
-        line.map_err(|problem| self.name_sku_in(problem))
+        let line = self.build_line(self.record_name()?, keep);
+        line.map_err(|problem| self.add_sku_to(problem))
     }
 
     fn record_name(&self) -> Result<RecordName, Problem> {
@@ -317,7 +319,7 @@ impl OrderLineInput {
         )
     }
 
-    fn line_of(&self, name: RecordName, keep: Option<Quantity>) -> Result<Line, Problem> {
+    fn build_line(&self, name: RecordName, keep: Option<Quantity>) -> Result<Line, Problem> {
         let mut line = Line::new(name, self.quantity.quantity()?.get());
         if let Some(ids) = &self.warehouse_ids {
             let id = |Warehouse(id): &Warehouse| Ok(id.id("an id in warehouse_ids")?.get());
@@ -333,12 +335,12 @@ impl OrderLineInput {
         Ok(line)
     }
 
-    fn name_sku_in(&self, problem: Problem) -> Problem {
+    fn add_sku_to(&self, problem: Problem) -> Problem {
         let sku = self.sku.as_deref().and_then(|sku| Sku::new(sku).ok());
         problem.with_sku(sku.as_ref())
     }
 }
 
-fn seconds(number: &Number) -> Result<Duration, Problem> {
+fn parse_expires_in(number: &Number) -> Result<Duration, Problem> {
     number.get("expires_in").map(Duration::from_secs)
 }

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use crate::domain::hold_row::LostLine;
 use crate::domain::sku::Sku;
 use crate::inventory::{LineStatus, OrderStatus};
-use crate::service::api::response::{Records, moment};
+use crate::service::api::response::{Records, format_timestamp};
 
 /// An order.
 #[derive(Debug, Serialize, ToSchema)]
@@ -70,7 +70,7 @@ impl From<LineStatus> for OrderLineStatus {
             warehouse_id: line.key.warehouse_id.get(),
             locked: line.held.locked,
             reserved: line.held.reserved,
-            expires_at: line.expires_at.map(moment),
+            expires_at: line.expires_at.map(format_timestamp),
             shipped: line.shipped,
             cancelled: line.cancelled,
             refunded: line.refunded,

@@ -7,37 +7,40 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderValue};
 
 /// The id of a request in logs. The client sends it, or the service makes one.
-const ID: HeaderName = HeaderName::from_static("x-request-id");
+const REQUEST_ID_HEADER: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The trace that a request belongs to, as in W3C Trace Context.
-const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+const TRACEPARENT_HEADER: HeaderName = HeaderName::from_static("traceparent");
 
 /// JSON responses are no pages, so browsers must not load or run anything.
-const NOTHING: &str =
+const DENY_ALL_CSP: &str =
     "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The page for trying requests sets its own styles, and contains its pictures.
-const DOCS: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
+const DOCS_CSP: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
                     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// Tells nginx to pass events on at once.
-const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+const NGINX_BUFFERING_HEADER: HeaderName = HeaderName::from_static("x-accel-buffering");
 
-const SAME_SITE: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+const RESOURCE_POLICY_HEADER: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
 
-type Defaults = [(HeaderName, HeaderValue); 6];
+type DefaultHeaders = [(HeaderName, HeaderValue); 6];
 
-static FOR_DOCS: Defaults = defaults("no-cache", DOCS);
-static FOR_OTHERS: Defaults = defaults("no-store", NOTHING);
+static DOCS_HEADERS: DefaultHeaders = default_headers("no-cache", DOCS_CSP);
+static DEFAULT_HEADERS: DefaultHeaders = default_headers("no-store", DENY_ALL_CSP);
 
-const fn defaults(cache: &'static str, policy: &'static str) -> Defaults {
+const fn default_headers(cache: &'static str, policy: &'static str) -> DefaultHeaders {
     [
         (CACHE_CONTROL, HeaderValue::from_static(cache)),
         (CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy)),
         (REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
         (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
         (X_FRAME_OPTIONS, HeaderValue::from_static("DENY")),
-        (SAME_SITE, HeaderValue::from_static("same-origin")),
+        (
+            RESOURCE_POLICY_HEADER,
+            HeaderValue::from_static("same-origin"),
+        ),
     ]
 }
 
@@ -55,7 +58,7 @@ pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
         HeaderValue::try_from(id).unwrap_or(HeaderValue::from_static("none"))
     };
     headers
-        .get(ID)
+        .get(REQUEST_ID_HEADER)
         .filter(is_usable)
         .cloned()
         .unwrap_or_else(made)
@@ -65,7 +68,7 @@ pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
 /// `00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01`. `None` if the header is missing or
 /// invalid.
 pub(super) fn trace_id(headers: &HeaderMap) -> Option<&str> {
-    let mut fields = headers.get(TRACEPARENT)?.to_str().ok()?.split('-');
+    let mut fields = headers.get(TRACEPARENT_HEADER)?.to_str().ok()?.split('-');
     let mut digits = |length: usize| {
         let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
         let field = fields.next()?;
@@ -79,19 +82,23 @@ pub(super) fn trace_id(headers: &HeaderMap) -> Option<&str> {
 }
 
 /// Adds the id of the request, and the headers that the response does not have.
-pub(super) fn complete(headers: &mut HeaderMap, id: HeaderValue, is_docs: bool) {
-    let defaults = if is_docs { &FOR_DOCS } else { &FOR_OTHERS };
+pub(super) fn add_standard_headers(headers: &mut HeaderMap, id: HeaderValue, is_docs: bool) {
+    let defaults = if is_docs {
+        &DOCS_HEADERS
+    } else {
+        &DEFAULT_HEADERS
+    };
     headers.reserve(defaults.len() + 1);
     if headers
         .get(CONTENT_TYPE)
         .is_some_and(|kind| kind == "text/event-stream")
     {
-        headers.insert(BUFFERING, HeaderValue::from_static("no"));
+        headers.insert(NGINX_BUFFERING_HEADER, HeaderValue::from_static("no"));
     }
     for (name, value) in defaults {
         headers.entry(name).or_insert_with(|| value.clone());
     }
-    headers.insert(ID, id);
+    headers.insert(REQUEST_ID_HEADER, id);
 }
 
 #[cfg(test)]
@@ -101,7 +108,8 @@ mod tests {
     #[test]
     fn a_request_id_header_that_is_unsafe_to_log_is_replaced() {
         let with = |id: &str| {
-            let headers = HeaderMap::from_iter([(ID, HeaderValue::from_str(id).unwrap())]);
+            let headers =
+                HeaderMap::from_iter([(REQUEST_ID_HEADER, HeaderValue::from_str(id).unwrap())]);
             request_id(&headers)
         };
         for usual in ["abc-1.2:3", "a/b+c==", "Root=1-67;Parent=53", "|4bf.1."] {
@@ -128,7 +136,7 @@ mod tests {
             (format!("00-{trace}0-{parent}-01"), false),
             (format!("00-{trace}-{parent}"), false),
         ] {
-            let headers = HeaderMap::from_iter([(TRACEPARENT, header.parse().unwrap())]);
+            let headers = HeaderMap::from_iter([(TRACEPARENT_HEADER, header.parse().unwrap())]);
             assert_eq!(trace_id(&headers), is_valid.then_some(trace), "{header}");
         }
     }

@@ -10,17 +10,17 @@ use parking_lot::Mutex;
 use crate::metrics::Counted;
 
 /// The methods that metrics name. Clients may invent others.
-const METHODS: [&str; 7] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"];
+const KNOWN_METHODS: [&str; 7] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"];
 
 /// Keeps the handles of the metrics, because the recorder needs long to find one by its labels.
 #[derive(Debug)]
-pub(super) struct Meters {
+pub(super) struct HttpMetrics {
     in_flight: Gauge,
-    responses: Mutex<HashMap<Labels, Handles>>,
+    responses: Mutex<HashMap<ResponseLabels, ResponseMetrics>>,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Labels {
+struct ResponseLabels {
     method: &'static str,
     route: String,
     status: u16,
@@ -28,13 +28,13 @@ struct Labels {
 }
 
 #[derive(Debug)]
-struct Handles {
+struct ResponseMetrics {
     seconds: Histogram,
     requests: Counter,
     problems: Counter,
 }
 
-impl Meters {
+impl HttpMetrics {
     pub(super) fn new() -> Self {
         Self {
             in_flight: gauge!("stock_http_requests_in_flight"),
@@ -43,7 +43,7 @@ impl Meters {
     }
 
     /// Counts a request for as long as the result lives.
-    pub(super) fn in_flight(&self) -> Counted {
+    pub(super) fn track_in_flight(&self) -> Counted {
         Counted::new(self.in_flight.clone())
     }
 
@@ -56,34 +56,36 @@ impl Meters {
         code: Option<&'static str>,
         took: Duration,
     ) {
-        let method = METHODS.into_iter().find(|known| method == *known);
-        let labels = Labels {
+        let method = KNOWN_METHODS.into_iter().find(|known| method == *known);
+        let labels = ResponseLabels {
             method: method.unwrap_or("other"),
             route: route.unwrap_or("none").to_owned(),
             status,
             code,
         };
         let mut responses = self.responses.lock();
-        let handles = responses.entry(labels).or_insert_with_key(Handles::new);
+        let handles = responses
+            .entry(labels)
+            .or_insert_with_key(ResponseMetrics::new);
         handles.seconds.record(took.as_secs_f64());
         handles.requests.increment(1);
         handles.problems.increment(1);
     }
 }
 
-impl Handles {
-    fn new(labels: &Labels) -> Self {
-        let of_route = [
+impl ResponseMetrics {
+    fn new(labels: &ResponseLabels) -> Self {
+        let route_labels = [
             ("method", labels.method.to_owned()),
             ("route", labels.route.clone()),
         ];
         let status = [("status", labels.status.to_string())];
         let problems = |code| counter!("stock_http_problems_total", "code" => code);
         Self {
-            seconds: histogram!("stock_http_request_seconds", &of_route),
+            seconds: histogram!("stock_http_request_seconds", &route_labels),
             requests: counter!(
                 "stock_http_requests_total",
-                &[&of_route[..], &status].concat()
+                &[&route_labels[..], &status].concat()
             ),
             problems: labels.code.map_or_else(Counter::noop, problems),
         }

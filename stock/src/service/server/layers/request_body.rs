@@ -12,16 +12,16 @@ use axum::extract::Request;
 use hyper::body::Frame;
 use parking_lot::Mutex;
 
-use crate::service::memory::{Allowance, BodyMemory};
+use crate::service::memory::{BodyMemory, MemoryReservation};
 
 /// How long to wait for the rest of a body after the response is known.
-const REST: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The body of a request that is being handled.
 pub(super) struct RequestBody {
     body: SharedBody,
     /// The memory of the body counts until the response, because the parsed request lives as long.
-    allowance: Allowance,
+    reservation: MemoryReservation,
 }
 
 #[derive(Clone)]
@@ -29,24 +29,24 @@ struct SharedBody(Arc<Mutex<Body>>);
 
 impl RequestBody {
     /// Takes the body of a request, and leaves a second handle to it there. `None` if it has none.
-    pub(super) fn of(request: &mut Request, memory: &BodyMemory) -> Option<Self> {
+    pub(super) fn take_from(request: &mut Request, memory: &BodyMemory) -> Option<Self> {
         if request.body().is_end_stream() {
             return None;
         }
         let body = SharedBody(Arc::new(Mutex::new(std::mem::take(request.body_mut()))));
         *request.body_mut() = Body::new(body.clone());
-        let allowance = memory.allowance();
-        request.extensions_mut().insert(allowance.clone());
-        Some(Self { body, allowance })
+        let reservation = memory.reservation();
+        request.extensions_mut().insert(reservation.clone());
+        Some(Self { body, reservation })
     }
 
     /// Reads what the handler has left. False if that does not arrive in time.
-    pub(super) async fn read_rest(self) -> bool {
+    pub(super) async fn drain(self) -> bool {
         let Self {
             mut body,
-            allowance,
+            reservation,
         } = self;
-        drop(allowance);
+        drop(reservation);
         if body.is_end_stream() {
             return true;
         }
@@ -55,7 +55,7 @@ impl RequestBody {
             {
             }
         };
-        tokio::time::timeout(REST, rest).await.is_ok()
+        tokio::time::timeout(DRAIN_TIMEOUT, rest).await.is_ok()
     }
 }
 

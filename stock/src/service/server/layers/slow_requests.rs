@@ -16,48 +16,48 @@ use crate::inventory::Inventory;
 const LOG_TARGET: &str = "stock::slow";
 
 /// A change that takes this long is slow.
-const SLOW: Duration = Duration::from_secs(2);
+const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_secs(2);
 
 /// The least time between two warnings. During an outage, thousands of requests are slow for the
 /// same reason.
 const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a warning waits for the SKU of its record.
-const SKU_TIMEOUT: Duration = Duration::from_secs(2);
+const SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(super) struct SlowRequests {
+pub(super) struct SlowRequestLog {
     inventory: Inventory,
-    limit: Mutex<RateLimit>,
+    limit: Mutex<WarningRateLimit>,
 }
 
 /// Times a request until it is dropped. So a request is also logged if its client gives up.
 pub(super) struct Stopwatch<'a> {
     pub(super) waits: Waits,
-    log: &'a SlowRequests,
+    log: &'a SlowRequestLog,
     span: Span,
-    began: Instant,
+    started: Instant,
 }
 
 #[derive(Debug, Default)]
-struct RateLimit {
+struct WarningRateLimit {
     next_warning: Option<Instant>,
     left_out: u64,
 }
 
-impl SlowRequests {
+impl SlowRequestLog {
     pub(super) fn new(inventory: Inventory) -> Self {
         let limit = Mutex::default();
         Self { inventory, limit }
     }
 
-    pub(super) fn time(&self, span: Span) -> Stopwatch<'_> {
-        let began = Instant::now();
+    pub(super) fn start_stopwatch(&self, span: Span) -> Stopwatch<'_> {
+        let started = Instant::now();
         Stopwatch {
-            waits: Waits::start(began),
+            waits: Waits::start(started),
             log: self,
             span,
-            began,
+            started,
         }
     }
 }
@@ -65,19 +65,19 @@ impl SlowRequests {
 impl Drop for Stopwatch<'_> {
     fn drop(&mut self) {
         let now = Instant::now();
-        let took = now - self.began;
-        if took >= SLOW
+        let took = now - self.started;
+        if took >= SLOW_REQUEST_THRESHOLD
             && let Some(left_out) = self.log.limit.lock().admit(now)
             && let Some(timeline) = self.waits.timeline(now)
             && let Ok(runtime) = Handle::try_current()
         {
-            let warning = warn(self.log.inventory.clone(), timeline, took, left_out);
+            let warning = log_slow_request(self.log.inventory.clone(), timeline, took, left_out);
             runtime.spawn(warning.instrument(self.span.clone()));
         }
     }
 }
 
-impl RateLimit {
+impl WarningRateLimit {
     /// Returns how many warnings were left out since the last one. `None` if this one is left out
     /// too.
     fn admit(&mut self, now: Instant) -> Option<u64> {
@@ -90,10 +90,10 @@ impl RateLimit {
     }
 }
 
-async fn warn(inventory: Inventory, timeline: Timeline, took: Duration, left_out: u64) {
+async fn log_slow_request(inventory: Inventory, timeline: Timeline, took: Duration, left_out: u64) {
     let request = timeline.request.as_deref();
     let sku = match timeline.record {
-        Some(key) => sku_of(&inventory, key.variant_id).await,
+        Some(key) => look_up_sku(&inventory, key.variant_id).await,
         None => None,
     };
     tracing::warn!(
@@ -110,15 +110,19 @@ async fn warn(inventory: Inventory, timeline: Timeline, took: Duration, left_out
     );
 }
 
-async fn sku_of(inventory: &Inventory, variant_id: Id) -> Option<Sku> {
-    let found = tokio::time::timeout(SKU_TIMEOUT, inventory.skus_to_show(&[variant_id])).await;
+async fn look_up_sku(inventory: &Inventory, variant_id: Id) -> Option<Sku> {
+    let found =
+        tokio::time::timeout(SKU_LOOKUP_TIMEOUT, inventory.skus_to_show(&[variant_id])).await;
     found.ok()?.ok()?.remove(&variant_id)
 }
 
 fn order_of(request: &Request) -> Option<&OrderId> {
     match &request.order {
         Some(order) => Some(&order.order_id),
-        None => request.changes.iter().find_map(|it| it.order_id.as_ref()),
+        None => request
+            .changes
+            .iter()
+            .find_map(|change| change.order_id.as_ref()),
     }
 }
 
@@ -129,7 +133,7 @@ mod tests {
     #[test]
     fn slow_request_warnings_are_limited_to_one_a_second_and_count_skipped_ones() {
         let start = Instant::now();
-        let mut limit = RateLimit::default();
+        let mut limit = WarningRateLimit::default();
         let admit = |millis| limit.admit(start + Duration::from_millis(millis));
         let warnings = [0, 1, 999, 1_000, 5_000].map(admit);
         assert_eq!(warnings, [Some(0), None, None, Some(2), Some(0)]);

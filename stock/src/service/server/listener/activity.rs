@@ -13,16 +13,16 @@ use tokio::time::{Instant, sleep_until};
 
 /// What happens on a connection.
 #[derive(Debug)]
-pub(super) struct Activity(Mutex<State>);
+pub(super) struct Activity(Mutex<ActivityState>);
 
 #[derive(Debug, Clone, Copy)]
-struct State {
-    has_asked: bool,
+struct ActivityState {
+    has_had_request: bool,
     requests: usize,
     /// How many of the requests are probes.
     probes: usize,
     /// When the last response ended, or the connection began.
-    last: Instant,
+    idle_since: Instant,
 }
 
 /// A request, from its head to the end of its response.
@@ -43,22 +43,22 @@ pub(super) struct ResponseBody {
 
 impl Activity {
     pub(super) fn new() -> Arc<Self> {
-        Arc::new(Self(Mutex::new(State {
-            has_asked: false,
+        Arc::new(Self(Mutex::new(ActivityState {
+            has_had_request: false,
             requests: 0,
             probes: 0,
-            last: Instant::now(),
+            idle_since: Instant::now(),
         })))
     }
 
     /// Counts a request. It keeps its slot, if it has one of its own.
-    pub(super) fn begin(
+    pub(super) fn start_request(
         self: &Arc<Self>,
         is_probe: bool,
         slot: Option<OwnedSemaphorePermit>,
     ) -> InFlight {
         let mut state = self.0.lock();
-        state.has_asked = true;
+        state.has_had_request = true;
         state.requests += 1;
         state.probes += usize::from(is_probe);
         InFlight {
@@ -68,8 +68,8 @@ impl Activity {
         }
     }
 
-    pub(super) fn has_asked(&self) -> bool {
-        self.0.lock().has_asked
+    pub(super) fn has_had_request(&self) -> bool {
+        self.0.lock().has_had_request
     }
 
     pub(super) fn is_busy(&self) -> bool {
@@ -82,13 +82,17 @@ impl Activity {
 
     /// Returns when the connection has had no request for this long, counted from the call at the
     /// earliest.
-    pub(super) async fn idle_for(&self, time: Duration) {
+    pub(super) async fn wait_until_idle(&self, time: Duration) {
         let mut until = Instant::now() + time;
         loop {
             sleep_until(until).await;
-            let State { requests, last, .. } = *self.0.lock();
+            let ActivityState {
+                requests,
+                idle_since,
+                ..
+            } = *self.0.lock();
             let now = Instant::now();
-            let since = if requests > 0 { now } else { last };
+            let since = if requests > 0 { now } else { idle_since };
             until = since + time;
             if until <= now {
                 return;
@@ -98,7 +102,7 @@ impl Activity {
 }
 
 impl InFlight {
-    pub(super) fn until_end_of(self, body: Body) -> ResponseBody {
+    pub(super) fn attach_to(self, body: Body) -> ResponseBody {
         ResponseBody {
             body,
             _request: self,
@@ -111,7 +115,7 @@ impl Drop for InFlight {
         let mut state = self.activity.0.lock();
         state.requests -= 1;
         state.probes -= usize::from(self.is_probe);
-        state.last = Instant::now();
+        state.idle_since = Instant::now();
     }
 }
 

@@ -21,35 +21,35 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::activity::{Activity, ResponseBody};
-use super::slots::{Slot, Slots};
+use super::slots::{ConnectionSlots, Slot};
 use crate::error_chain::chain;
 use crate::metrics::Counted;
-use crate::service::server::guard::{HEALTH, Spare};
+use crate::service::server::access::{OverClientLimit, PROBE_PATHS};
 use crate::service::server::routes::Routes;
 
 /// How long a handshake and the head of the first request may take.
-const FIRST_HEAD: Duration = Duration::from_secs(15);
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long an idle client has to confirm that its connection is closed.
-const LINGER: Duration = Duration::from_secs(1);
+const IDLE_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often the service checks that HTTP/2 clients are still there.
-const PING: Duration = Duration::from_secs(15);
+const HTTP2_PING_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The most bytes of a head. It has room for a list of 1,000 ids in the URL.
-const HEAD: u16 = 32 * 1024;
+const MAX_HEADER_BYTES: u16 = 32 * 1024;
 
 /// The most bytes of bodies that an HTTP/2 client may send before the service reads them.
-const WINDOW: u32 = 65_535;
+const HTTP2_WINDOW_BYTES: u32 = 65_535;
 
 /// The most requests in flight on one HTTP/2 connection.
-const STREAMS: u32 = 32;
+const MAX_HTTP2_STREAMS: u32 = 32;
 
 /// An accepted connection.
 pub(super) struct Connection {
     pub(super) routes: Arc<Routes>,
     pub(super) idle_timeout: Duration,
-    pub(super) slots: Arc<Slots>,
+    pub(super) slots: Arc<ConnectionSlots>,
     pub(super) slot: Slot,
     pub(super) activity: Arc<Activity>,
     /// Cancelled to close the connection after its requests in flight.
@@ -64,20 +64,20 @@ impl Connection {
         let _ = stream.set_nodelay(true);
         let served = async {
             let Some(tls) = tls else {
-                return self.speak(stream).await;
+                return self.serve_http(stream).await;
             };
             // Box the TLS future, so that plain connections do not reserve its memory.
             let secure = Box::pin(async {
                 match tls.accept(stream).await {
-                    Ok(stream) => self.speak(stream).await,
-                    Err(error) => ended(Err(error)),
+                    Ok(stream) => self.serve_http(stream).await,
+                    Err(error) => log_connection_error(Err(error)),
                 }
             });
             secure.await;
         };
         let silent = async {
-            tokio::time::sleep(FIRST_HEAD).await;
-            if self.activity.has_asked() && !self.slot.is_spare {
+            tokio::time::sleep(FIRST_REQUEST_TIMEOUT).await;
+            if self.activity.has_had_request() && !self.slot.is_spare {
                 pending::<()>().await;
             }
         };
@@ -87,28 +87,28 @@ impl Connection {
             biased;
             () = served => {}
             () = silent => tracing::debug!("closed a connection that sent no request in time"),
-            () = self.slots.displaced(&self.activity), if self.slot.is_spare => {
+            () = self.slots.wait_until_evicted(&self.activity), if self.slot.is_spare => {
                 tracing::debug!("closed a spare connection to make room for a newer one");
             }
         }
     }
 
-    async fn speak(&self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+    async fn serve_http(&self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
         let builder = self.builder();
         let service = service_fn(|request| self.respond(request));
         let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
         let is_idle = tokio::select! {
             biased;
-            result = connection.as_mut() => return ended(result),
+            result = connection.as_mut() => return log_connection_error(result),
             () = self.closing.cancelled() => false,
             // Shut down an idle connection. It also counts as idle while the client has sent only
             // part of its headers, or does not read the response.
-            () = self.activity.idle_for(self.idle_timeout) => true,
+            () = self.activity.wait_until_idle(self.idle_timeout) => true,
         };
         connection.as_mut().graceful_shutdown();
         tokio::select! {
-            result = connection => ended(result),
-            () = self.activity.idle_for(LINGER), if is_idle => {}
+            result = connection => log_connection_error(result),
+            () = self.activity.wait_until_idle(IDLE_CLOSE_TIMEOUT), if is_idle => {}
         }
     }
 
@@ -117,17 +117,17 @@ impl Connection {
         builder
             .http1()
             .header_read_timeout(None)
-            .max_buf_size(HEAD.into())
+            .max_buf_size(MAX_HEADER_BYTES.into())
             .keep_alive(!self.slot.is_spare);
         builder
             .http2()
             .timer(TokioTimer::new())
-            .keep_alive_interval(PING)
-            .keep_alive_timeout(PING)
-            .max_header_list_size(HEAD.into())
-            .initial_connection_window_size(WINDOW)
-            .initial_stream_window_size(WINDOW)
-            .max_concurrent_streams(STREAMS);
+            .keep_alive_interval(HTTP2_PING_INTERVAL)
+            .keep_alive_timeout(HTTP2_PING_INTERVAL)
+            .max_header_list_size(MAX_HEADER_BYTES.into())
+            .initial_connection_window_size(HTTP2_WINDOW_BYTES)
+            .initial_stream_window_size(HTTP2_WINDOW_BYTES)
+            .max_concurrent_streams(MAX_HTTP2_STREAMS);
         builder
     }
 
@@ -137,23 +137,26 @@ impl Connection {
         &self,
         mut request: Request<Incoming>,
     ) -> impl Future<Output = Result<Response<ResponseBody>, Infallible>> + use<> {
-        let is_further = request.version() == Version::HTTP_2 && self.activity.is_busy();
-        let slot = is_further.then(|| self.slots.try_take_regular()).flatten();
-        if self.slot.is_spare || (is_further && slot.is_none()) {
-            request.extensions_mut().insert(Spare);
+        let is_concurrent = request.version() == Version::HTTP_2 && self.activity.is_busy();
+        let slot = is_concurrent
+            .then(|| self.slots.try_take_regular())
+            .flatten();
+        if self.slot.is_spare || (is_concurrent && slot.is_none()) {
+            request.extensions_mut().insert(OverClientLimit);
         }
         if self.slot.is_spare {
             self.closing.cancel();
         }
-        let is_probe = HEALTH.contains(&request.uri().path()) && request.body().is_end_stream();
-        let in_flight = self.activity.begin(is_probe, slot);
+        let is_probe =
+            PROBE_PATHS.contains(&request.uri().path()) && request.body().is_end_stream();
+        let in_flight = self.activity.start_request(is_probe, slot);
         let responded = self.routes.current().oneshot(request);
-        responded.map_ok(|response| response.map(|body| in_flight.until_end_of(body)))
+        responded.map_ok(|response| response.map(|body| in_flight.attach_to(body)))
     }
 }
 
 /// After an error, the client has usually disconnected.
-fn ended(result: Result<(), impl Into<Box<dyn Error + Send + Sync>>>) {
+fn log_connection_error(result: Result<(), impl Into<Box<dyn Error + Send + Sync>>>) {
     if let Err(error) = result {
         tracing::debug!(error = %chain(&*error.into()), "a connection ended early");
     }

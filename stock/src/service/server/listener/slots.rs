@@ -13,18 +13,18 @@ use super::activity::Activity;
 
 /// How many connections there may be beyond `STOCK_CLIENTS`. They only serve probes, and reject
 /// other requests.
-pub(super) const SPARE: usize = 128;
+pub(super) const SPARE_SLOTS: usize = 128;
 
 /// How long a spare connection has to send a probe, before it may be closed for a newer one.
-const TIME_TO_ASK: Duration = Duration::from_millis(50);
+const SPARE_GRACE_PERIOD: Duration = Duration::from_millis(50);
 
 /// All slots.
 #[derive(Debug)]
-pub(super) struct Slots {
+pub(super) struct ConnectionSlots {
     regular: Arc<Semaphore>,
     spare: Arc<Semaphore>,
     /// Wakes the oldest spare connection when a new connection finds no slot.
-    crowded: Notify,
+    slot_needed: Notify,
 }
 
 /// A slot. It is free again when this value is dropped.
@@ -34,12 +34,12 @@ pub(super) struct Slot {
     pub(super) is_spare: bool,
 }
 
-impl Slots {
+impl ConnectionSlots {
     pub(super) fn new(clients: usize) -> Self {
         Self {
             regular: Arc::new(Semaphore::new(clients)),
-            spare: Arc::new(Semaphore::new(SPARE)),
-            crowded: Notify::new(),
+            spare: Arc::new(Semaphore::new(SPARE_SLOTS)),
+            slot_needed: Notify::new(),
         }
     }
 
@@ -47,7 +47,7 @@ impl Slots {
     /// silent clients would keep probes waiting in the queue of the listener.
     pub(super) async fn take(&self) -> Slot {
         if self.regular.available_permits() + self.spare.available_permits() == 0 {
-            self.crowded.notify_one();
+            self.slot_needed.notify_one();
         }
         // Prefer a regular slot to a spare one. Acquiring cannot fail, because these semaphores are
         // never closed.
@@ -68,14 +68,14 @@ impl Slots {
     }
 
     /// Returns when a spare connection must give its slot to a newer one.
-    pub(super) async fn displaced(&self, activity: &Activity) {
+    pub(super) async fn wait_until_evicted(&self, activity: &Activity) {
         loop {
-            tokio::time::sleep(TIME_TO_ASK).await;
-            self.crowded.notified().await;
+            tokio::time::sleep(SPARE_GRACE_PERIOD).await;
+            self.slot_needed.notified().await;
             if !activity.is_probing() {
                 return;
             }
-            self.crowded.notify_one();
+            self.slot_needed.notify_one();
         }
     }
 }

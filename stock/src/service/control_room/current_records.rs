@@ -17,14 +17,14 @@ use crate::service::record::Record;
 
 /// How long a read is awaited, and how long clients share its result. The page must go on while the
 /// database hangs.
-const HALF_TICK: Duration = Duration::from_millis(500);
+const READ_TIMEOUT_AND_TTL: Duration = Duration::from_millis(500);
 
 /// The latest read.
 #[derive(Debug, Default)]
-pub(super) struct PresentRecords(Mutex<Latest>);
+pub(super) struct CurrentRecords(Mutex<LastRead>);
 
 #[derive(Debug, Default)]
-struct Latest {
+struct LastRead {
     /// When the latest attempt ended.
     tried_at: Option<Instant>,
     /// The records that it was for.
@@ -34,29 +34,37 @@ struct Latest {
     records: HashMap<StockKey, WithSku<StockRecord>>,
 }
 
-impl PresentRecords {
+impl CurrentRecords {
     /// Returns these records as they are now. Without the database, returns the newest versions
     /// that are known.
-    pub(super) async fn of(&self, seen: &[StockRecord], inventory: &Inventory) -> Vec<Record> {
+    pub(super) async fn refresh(&self, seen: &[StockRecord], inventory: &Inventory) -> Vec<Record> {
         let mut latest = self.0.lock().await;
         let keys: Vec<_> = seen.iter().map(|record| record.key).collect();
-        let is_recent = latest.tried_at.is_some_and(|at| at.elapsed() < HALF_TICK);
+        let is_recent = latest
+            .tried_at
+            .is_some_and(|at| at.elapsed() < READ_TIMEOUT_AND_TTL);
         if !is_recent || (latest.is_current && latest.keys != keys) {
-            let found = tokio::time::timeout(HALF_TICK, read(&keys, inventory)).await;
+            let found =
+                tokio::time::timeout(READ_TIMEOUT_AND_TTL, read_uncached(&keys, inventory)).await;
             latest.tried_at = Some(Instant::now());
             latest.keys = keys;
             latest.is_current = matches!(found, Ok(Ok(_)));
             if let Ok(Ok(found)) = found {
-                latest.records = found.into_iter().map(|it| (it.item.key, it)).collect();
+                latest.records = found
+                    .into_iter()
+                    .map(|record| (record.item.key, record))
+                    .collect();
             }
         }
-        seen.iter().filter_map(|seen| latest.shown(seen)).collect()
+        seen.iter()
+            .filter_map(|seen| latest.record_to_show(seen))
+            .collect()
     }
 }
 
-impl Latest {
+impl LastRead {
     /// `None` for a record that a restored database does not have.
-    fn shown(&self, seen: &StockRecord) -> Option<Record> {
+    fn record_to_show(&self, seen: &StockRecord) -> Option<Record> {
         let Some(read) = self.records.get(&seen.key) else {
             return (!self.is_current).then(|| Record::from(*seen));
         };
@@ -67,7 +75,7 @@ impl Latest {
 }
 
 /// Reads past the caches, whose figures must count only the reads of clients.
-async fn read(
+async fn read_uncached(
     keys: &[StockKey],
     inventory: &Inventory,
 ) -> Result<Vec<WithSku<StockRecord>>, Error> {

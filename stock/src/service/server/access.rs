@@ -20,21 +20,21 @@ use crate::settings::{Scope, Settings, Token};
 
 /// Health checks. They always get a response: load balancers send no Host header, or any name, and
 /// the responses are no secret.
-pub(in crate::service) const HEALTH: [&str; 2] = ["/healthz", "/readyz"];
+pub(in crate::service) const PROBE_PATHS: [&str; 2] = ["/healthz", "/readyz"];
 
 /// Marks a request beyond `STOCK_CLIENTS`. It is rejected, unless it is a health check.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::service) struct Spare;
+pub(in crate::service) struct OverClientLimit;
 
 /// What decides about access.
 #[derive(Debug)]
-pub(in crate::service) struct Guard {
+pub(in crate::service) struct AccessPolicy {
     tokens: Vec<Token>,
     hosts: Vec<String>,
     origins: Vec<HeaderValue>,
 }
 
-impl Guard {
+impl AccessPolicy {
     pub(in crate::service) fn new(settings: &Settings, tokens: Vec<Token>) -> Self {
         Self {
             tokens,
@@ -45,7 +45,7 @@ impl Guard {
 
     /// Lets a request pass with the scope of its token, or rejects it with the reason.
     pub(in crate::service) fn admit(&self, request: &mut Request) -> Result<(), Problem> {
-        if let Some(scope) = check(self, request)? {
+        if let Some(scope) = check_access(self, request)? {
             request.extensions_mut().insert(scope);
         }
         Ok(())
@@ -53,7 +53,7 @@ impl Guard {
 }
 
 /// Lets pages of these origins read responses.
-pub(in crate::service) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
+pub(in crate::service) fn cors_layer(origins: &[HeaderValue]) -> CorsLayer {
     let ours = [
         "idempotency-key",
         "x-request-id",
@@ -77,12 +77,12 @@ pub(in crate::service) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
 }
 
 /// Returns the scope of the token, if the request needs one.
-fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
+fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope>, Problem> {
     let path = request.uri().path();
-    if HEALTH.contains(&path) {
+    if PROBE_PATHS.contains(&path) {
         return Ok(None);
     }
-    if request.extensions().get::<Spare>().is_some() {
+    if request.extensions().get::<OverClientLimit>().is_some() {
         return Err(Problem::overloaded());
     }
     // Skip all checks for the routes between instances. Other instances may use any host name, and
@@ -90,26 +90,26 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     if path.starts_with(forwarding::PREFIX) {
         return Ok(None);
     }
-    let authority = authority(request.uri(), request.headers())?;
-    if !is_ours(guard, &authority) {
+    let authority = request_authority(request.uri(), request.headers())?;
+    if !is_allowed_host(policy, &authority) {
         let detail = "the host name in the Host header is unknown: add it to STOCK_HOSTS";
         return Err(Problem::new(Code::MISDIRECTED_REQUEST, detail));
     }
-    if guard.tokens.is_empty() && !is_known_origin(guard, request.headers(), &authority) {
+    if policy.tokens.is_empty() && !is_known_origin(policy, request.headers(), &authority) {
         let detail =
             "requests from other websites are rejected; add trusted origins to STOCK_ORIGINS";
         return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
     }
     // Serve the web pages without a token. They contain no data, and ask the user for a token
     // before they read any.
-    if guard.tokens.is_empty() || pages::contains(path) {
+    if policy.tokens.is_empty() || pages::is_page_path(path) {
         return Ok(None);
     }
     let Some(token) = bearer_token(request.headers()) else {
         let detail = "the request has no token; send one as `Authorization: Bearer …`";
         return Err(Problem::new(Code::UNAUTHORIZED, detail));
     };
-    let Some(scope) = scope_of(&guard.tokens, token) else {
+    let Some(scope) = find_token_scope(&policy.tokens, token) else {
         let detail = "the token is wrong or outdated: it matches neither STOCK_TOKENS nor \
                       STOCK_API_TOKEN on this instance";
         return Err(Problem::new(Code::UNAUTHORIZED, detail));
@@ -120,7 +120,7 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
 
 /// The host and port of the request, in lower case: from the Host header, or from the address in
 /// HTTP/2.
-fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
+fn request_authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let rejected = || {
         Problem::new(
             Code::MISDIRECTED_REQUEST,
@@ -136,7 +136,7 @@ fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     Ok(host.to_ascii_lowercase())
 }
 
-fn is_ours(guard: &Guard, authority: &str) -> bool {
+fn is_allowed_host(policy: &AccessPolicy, authority: &str) -> bool {
     let name = match authority.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => authority,
@@ -147,15 +147,15 @@ fn is_ours(guard: &Guard, authority: &str) -> bool {
         .unwrap_or(name);
     // Accept any IP address as the host, because DNS rebinding works only with a name.
     let is_address = address.parse::<std::net::IpAddr>().is_ok();
-    let is_any_allowed = !guard.tokens.is_empty() && guard.hosts.is_empty();
+    let is_any_allowed = !policy.tokens.is_empty() && policy.hosts.is_empty();
     is_any_allowed
         || is_address
         || name == "localhost"
-        || guard.hosts.iter().any(|host| host == name)
+        || policy.hosts.iter().any(|host| host == name)
 }
 
 /// Whether the request comes from a page of this service, from an allowed origin, or from no page.
-fn is_known_origin(guard: &Guard, headers: &HeaderMap, authority: &str) -> bool {
+fn is_known_origin(policy: &AccessPolicy, headers: &HeaderMap, authority: &str) -> bool {
     let mut origins = headers.get_all(ORIGIN).iter();
     let Some(origin) = origins.next() else {
         return true;
@@ -164,7 +164,11 @@ fn is_known_origin(guard: &Guard, headers: &HeaderMap, authority: &str) -> bool 
     let own = text
         .strip_prefix("http://")
         .or_else(|| text.strip_prefix("https://"));
-    (own == Some(authority) || guard.origins.iter().any(|allowed| allowed == text.as_str()))
+    (own == Some(authority)
+        || policy
+            .origins
+            .iter()
+            .any(|allowed| allowed == text.as_str()))
         && origins.next().is_none()
 }
 
@@ -176,7 +180,7 @@ fn bearer_token(headers: &HeaderMap) -> Option<&[u8]> {
 }
 
 /// The scope of a token. The time of the comparison reveals only the lengths of the tokens.
-fn scope_of(tokens: &[Token], given: &[u8]) -> Option<Scope> {
+fn find_token_scope(tokens: &[Token], given: &[u8]) -> Option<Scope> {
     let is_given = |token: &&Token| given.ct_eq(token.secret.reveal().as_bytes()).into();
     tokens.iter().find(is_given).map(|token| token.scope)
 }
@@ -194,8 +198,8 @@ mod tests {
             request = request.header(*name, *value);
         }
         let all = ServiceSettings::new(settings.clone(), Tokens::default());
-        let guard = Guard::new(settings, all.accepted_tokens().unwrap());
-        match check(&guard, &request.body(axum::body::Body::empty()).unwrap()) {
+        let policy = AccessPolicy::new(settings, all.accepted_tokens().unwrap());
+        match check_access(&policy, &request.body(axum::body::Body::empty()).unwrap()) {
             Ok(_) => 200,
             Err(problem) => problem.into_response().status().as_u16(),
         }
@@ -224,7 +228,7 @@ mod tests {
             assert_eq!(status(&settings, "/", &[("host", host)]), 421, "{host}");
         }
         assert_eq!(status(&settings, "/", &[]), 421);
-        for path in HEALTH {
+        for path in PROBE_PATHS {
             for headers in [
                 &[][..],
                 &[("host", "")],
@@ -293,9 +297,9 @@ mod tests {
         let settings = Settings::from_variables(&[("STOCK_API_TOKEN", "abc")]).unwrap();
         let with =
             |path, value: &str| status(&settings, path, &[("host", "a"), ("authorization", value)]);
-        for path in HEALTH
+        for path in PROBE_PATHS
             .into_iter()
-            .chain(pages::FILES.map(|(path, _)| path))
+            .chain(pages::STATIC_FILES.map(|(path, _)| path))
             .chain(["/docs", "/docs/x.css", "/openapi.json"])
         {
             assert_eq!(status(&settings, path, &[("host", "a")]), 200, "{path}");

@@ -15,12 +15,12 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 
 pub use self::figures::Figures;
 
-/// Upper bounds of times, in seconds.
+/// The upper bounds of the buckets for duration histograms, in seconds.
 const DURATION_BUCKETS: [f64; 14] = [
     0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0,
 ];
 
-/// Upper bounds of counts.
+/// The upper bounds of the buckets for histograms that count requests.
 const COUNT_BUCKETS: [f64; 11] = [
     1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1024.0,
 ];
@@ -70,7 +70,8 @@ pub(crate) async fn run_upkeep() {
     }
 }
 
-/// Reports the version of a service, and that it is no writer yet.
+/// Publishes the service's version, and registers `stock_is_writer` so that it is exported before
+/// any election.
 pub(crate) fn init_service_gauges() {
     gauge!("stock_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     // Register the gauge by adding 0 instead of setting it to 0. In the demo, several instances run
@@ -78,7 +79,7 @@ pub(crate) fn init_service_gauges() {
     gauge!("stock_is_writer").increment(0.0);
 }
 
-/// Raises a gauge by one for as long as it lives.
+/// Increments a gauge when created, and decrements it when dropped.
 pub(crate) struct Counted(Gauge);
 
 impl Counted {
@@ -94,7 +95,8 @@ impl Drop for Counted {
     }
 }
 
-/// The metrics of a repository, with its label. `descriptions` explains them. Cheap to clone.
+/// A repository's metric handles, labelled with its kind. See `descriptions` for what each one
+/// measures. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct Meters {
     pub(crate) waits: Histogram,
@@ -112,7 +114,7 @@ pub(crate) struct Meters {
 }
 
 impl Meters {
-    /// Creates the metrics of this kind of repository, for the recorder that is installed now.
+    /// Registers the metrics for this kind of repository with the currently installed recorder.
     pub(crate) fn new(repository: &'static str) -> Self {
         let ended = |end: &'static str| counter!("stock_leases_total", "repository" => repository, "end" => end);
         Self {

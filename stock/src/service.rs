@@ -42,7 +42,7 @@ use crate::metrics;
 use crate::pinned_tls;
 use crate::settings::{Advertise, ServiceSettings, Settings, Token, Tokens};
 
-/// A bound address. The service does not respond there yet.
+/// A bound address on which the service is not yet serving requests.
 pub struct BoundListener {
     listener: Listener,
     address: SocketAddr,
@@ -62,27 +62,28 @@ impl fmt::Debug for BoundListener {
 }
 
 impl BoundListener {
-    /// Binds the address first, so that an occupied port is noticed before anything else is opened.
-    /// Raises the limit of open files of this process, if it is too low for `STOCK_CLIENTS`.
+    /// Binds the address. Call this first, so that a port conflict is detected before anything else
+    /// is opened. It also raises the process's open file limit if that is too low for
+    /// `STOCK_CLIENTS`.
     ///
     /// # Errors
     ///
-    /// [`SettingsError`](crate::settings::SettingsError) if other machines could connect and there
-    /// is no token. Also for an address or certificates that cannot be used.
+    /// Returns a [`SettingsError`](crate::settings::SettingsError) if other machines could connect
+    /// and no token is set. Also fails if the address or the certificates cannot be used.
     pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
         Self::with_tokens(settings, &Tokens::default()).await
     }
 
-    /// The same for a service that also accepts tokens with a scope.
+    /// Like [`take`](Self::take), for a service that also accepts scoped tokens.
     ///
     /// # Errors
     ///
-    /// Those of [`take`](Self::take), and a list of tokens that cannot be used.
+    /// Fails like [`take`](Self::take), and also if the list of tokens cannot be used.
     pub async fn with_tokens(settings: &Settings, tokens: &Tokens) -> anyhow::Result<Self> {
         Self::bind(ServiceSettings::new(settings.clone(), tokens.clone()))
     }
 
-    /// The same with all settings of the service. Needs a Tokio runtime.
+    /// Like [`take`](Self::take), but takes the full service settings. Needs a Tokio runtime.
     pub(crate) fn bind(mut settings: ServiceSettings) -> anyhow::Result<Self> {
         settings.check_exposure()?;
         let tokens = settings.accepted_tokens()?;
@@ -116,7 +117,8 @@ impl BoundListener {
         self.listener.accept().await
     }
 
-    /// Rejects the requests that wait, because the instance will not open.
+    /// Rejects the waiting requests and closes the listener, after the instance has failed to
+    /// start.
     pub(crate) async fn abandon(self) {
         self.listener.routes.reject_waiting();
         self.listener.close(MIN_GRACE_PERIOD).await;
@@ -154,7 +156,7 @@ impl BoundListener {
     }
 }
 
-/// A running service. It continues if this value is dropped.
+/// A running service. It keeps running if this value is dropped.
 #[derive(Debug)]
 pub struct Service {
     url: String,
@@ -169,7 +171,8 @@ impl Service {
         &self.url
     }
 
-    /// Reports requests that do not come over HTTP, so that the control room shows them too.
+    /// Returns a handle for reporting requests that bypass HTTP, so that the control room shows
+    /// them too.
     pub fn requests(&self) -> &Arc<Requests> {
         &self.app.room.requests
     }
@@ -179,12 +182,12 @@ impl Service {
         &self.app.inventory
     }
 
-    /// `None` if the instance neither sends nor takes forwarded requests.
+    /// `None` if this instance neither sends nor accepts forwarded requests.
     pub(crate) fn forwarding(&self) -> Option<&Forwarding> {
         self.app.forwarding.as_deref()
     }
 
-    /// What visitors of the demo ask of its instances from now on.
+    /// Subscribes to the commands with which the demo's visitors kill and restart instances.
     pub(crate) fn instance_commands(&self) -> broadcast::Receiver<InstanceCommand> {
         self.app.room.instance_commands.subscribe()
     }
@@ -213,20 +216,20 @@ impl Service {
             .collect()
     }
 
-    /// The address at which it listens.
+    /// The address that the service listens on.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Responds to `/readyz` with 503 from now on, and returns after `STOCK_DRAIN`. The service
-    /// handles all requests until then, so that load balancers have time to notice.
+    /// Makes `/readyz` return 503, and then waits for `STOCK_DRAIN`. The service keeps handling
+    /// requests in the meantime, so that load balancers have time to notice.
     pub async fn drain(&self) {
         self.app.start_draining();
         tokio::time::sleep(self.app.settings.base.drain).await;
     }
 
-    /// Accepts no more connections, and finishes requests in flight, for `STOCK_SHUTDOWN_TIMEOUT`
-    /// at most. True if no client was cut off. The instance stays open.
+    /// Stops accepting connections, and waits up to `STOCK_SHUTDOWN_TIMEOUT` for requests in flight
+    /// to finish. Returns true if no client was cut off. The instance stays open.
     pub async fn close(self) -> bool {
         self.app.start_draining();
         self.app.closing.cancel();
@@ -252,7 +255,8 @@ impl Service {
     }
 }
 
-/// What other instances need to know of a service at this address. `None` if forwarding is off.
+/// Builds the details that other instances need in order to reach this one. Returns `None` if
+/// forwarding is off.
 fn build_advertisement(
     settings: &ServiceSettings,
     bound: SocketAddr,
@@ -270,7 +274,7 @@ fn build_advertisement(
     }))
 }
 
-/// The routes inside their layer.
+/// Builds the complete router: all routes, wrapped in the middleware.
 fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
     let routes = api::router(mode, !tokens.is_empty()).merge(internal::router());
     let state = Arc::new(MiddlewareState::new(app.clone(), tokens));
@@ -279,6 +283,6 @@ fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
         .with_state(app)
 }
 
-/// The least time for unfinished changes after the time for connections is over, and for rejections
-/// after a failed start.
+/// The minimum time that running changes get to finish at shutdown, even if the connections have
+/// used up the whole timeout. Also how long to spend sending rejections after a failed start.
 const MIN_GRACE_PERIOD: Duration = Duration::from_secs(1);

@@ -38,8 +38,8 @@ impl Figures {
         self.get(name) - then.get(name)
     }
 
-    /// The number of new values of a histogram since `then`, by upper bound. Each value is counted
-    /// once. The last bound is infinite.
+    /// Returns each bucket's upper bound, and how many values have fallen into it since `then`. The
+    /// counts are not cumulative, and the last bound is infinite.
     fn buckets_since(&self, then: &Self, name: &str) -> Vec<(f64, f64)> {
         let prefix = format!("{name}_bucket{{");
         let bound = |key: &str| {

@@ -1,8 +1,8 @@
 //! The routes of the API. Handlers turn JSON into the library's types, and call the inventory.
 //!
 //! Reading order: `input` and `numbers` (requests), `stocks`, `levels`, `creation`, `skus`,
-//! `operations`, `orders`, `changes`, `response`, `health`, `room`. `description` makes the OpenAPI
-//! description from the handlers.
+//! `operations`, `orders`, `changes`, `response`, `health`, `room`. `description` generates the
+//! OpenAPI document from the handlers.
 
 mod changes;
 mod creation;
@@ -31,7 +31,7 @@ use super::app::App;
 use super::{pages, problem};
 use crate::instance::Mode;
 
-/// The routes of the API and of the pages, and the responses to other requests.
+/// Builds the router for the API and the pages, with fallbacks for unknown paths and methods.
 pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
     let general = description::base_document(needs_token);
     let (router, mut description) = documented_routes(general, mode).split_for_parts();

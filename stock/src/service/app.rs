@@ -28,14 +28,14 @@ use crate::instance::Instance;
 use crate::inventory::{Error, Inventory};
 use crate::settings::ServiceSettings;
 
-/// How many clients may watch the control room at a time.
+/// How many clients may stream the control room's data at once.
 const MAX_CONTROL_ROOM_STREAMS: usize = 64;
 
-/// An argument of every handler.
+/// The handle to the shared state that every handler receives.
 pub(super) type App = Arc<AppState>;
 
-/// A change's place in the queue, and the memory of its body. The change keeps both if its client
-/// disconnects.
+/// A change's slot in the write queue, and the memory reserved for its body. The change keeps both
+/// even if its client disconnects.
 #[derive(Debug)]
 pub(super) struct WritePermit {
     _permit: OwnedSemaphorePermit,
@@ -43,24 +43,24 @@ pub(super) struct WritePermit {
     pub(super) memory: Option<MemoryReservation>,
 }
 
-/// What all handlers share.
+/// The state shared by all handlers.
 #[derive(Debug)]
 pub(super) struct AppState {
     pub(super) inventory: Inventory,
-    /// `None` if the instance neither sends nor takes forwarded requests.
+    /// `None` if this instance neither sends nor accepts forwarded requests.
     pub(super) forwarding: Option<Arc<Forwarding>>,
     pub(super) settings: ServiceSettings,
     pub(super) readiness: Readiness,
     pub(super) room: ControlRoom,
-    /// Cancelled when the shutdown begins.
+    /// Cancelled when the shutdown starts.
     pub(super) closing: CancellationToken,
-    /// Changes that continue even if their clients disconnect.
+    /// Tracks running changes, which continue even if their clients disconnect.
     pub(super) tasks: TaskTracker,
-    /// Set before `closing`, so that load balancers send their requests elsewhere.
+    /// Set before `closing` is cancelled, to make load balancers send their requests elsewhere.
     is_draining: AtomicBool,
     /// Permits for requests that change something.
     writes: Arc<Semaphore>,
-    /// Permits for reads. Writes that wait for a lock do not take them.
+    /// Permits for reads. They are separate, so that writes waiting for a lock cannot use them up.
     reads: Semaphore,
     watchers: Arc<Semaphore>,
 }
@@ -103,12 +103,13 @@ impl AppState {
         self.is_draining.store(true, Ordering::Relaxed);
     }
 
-    /// Whether the service shuts down, now or soon.
+    /// Whether the service is shutting down, or is about to.
     pub(super) fn is_draining(&self) -> bool {
         self.is_draining.load(Ordering::Relaxed)
     }
 
-    /// A permit to watch the control room, kept as long as the client watches.
+    /// Acquires a permit to stream the control room's data. Hold it for as long as the stream is
+    /// open.
     pub(super) fn acquire_stream_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
         self.watchers
             .clone()
@@ -116,7 +117,8 @@ impl AppState {
             .map_err(|_| Problem::overloaded())
     }
 
-    /// A permit for a change, kept from the first byte of the body until the work is done.
+    /// Acquires a permit for a change. Hold it from the first byte of the body until the work is
+    /// done.
     pub(super) fn acquire_write_permit(
         &self,
         memory: Option<MemoryReservation>,
@@ -153,7 +155,7 @@ impl AppState {
             .map_err(|_| timeout_problem())??)
     }
 
-    /// Runs work with the request timeout. The work continues if the client disconnects.
+    /// Runs a write under the request timeout. The write keeps running if the client disconnects.
     pub(super) async fn run_write<T: Send + 'static>(
         &self,
         permit: WritePermit,
@@ -166,8 +168,9 @@ impl AppState {
             .map_err(|_| Problem::internal())??)
     }
 
-    /// Runs the work of the request with this id, and counts its outcome. The work continues if the
-    /// client disconnects. After the request timeout its outcome is unknown.
+    /// Runs the change with this request id, and counts its outcome in the metrics. The change
+    /// keeps running if the client disconnects. If the request times out, its outcome is reported
+    /// as unknown.
     pub(super) async fn apply<T: Borrow<Answer> + Send + 'static>(
         &self,
         permit: WritePermit,
@@ -197,7 +200,8 @@ impl AppState {
         }
     }
 
-    /// `None` after the request timeout. An error if the work has panicked.
+    /// Runs `work` so that it finishes even if the caller is dropped. Resolves to `None` if the
+    /// request times out, or to an error if `work` panics.
     fn start_write<T: Send + 'static>(
         &self,
         permit: WritePermit,

@@ -29,39 +29,39 @@ use crate::metrics::Figures;
 use crate::repository::Level;
 use crate::settings::RepositoryKind;
 
-/// The time between two updates.
+/// How often the snapshot is updated.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of updates over which rates are calculated.
 const RATE_WINDOW_SAMPLES: usize = 5;
 
-/// The number of updates in the charts.
+/// How many samples the charts keep.
 const MAX_CHART_SAMPLES: usize = 120;
 
-/// The metric for reads of single records.
+/// The Prometheus series that counts reads of single records.
 const RECORD_READS_METRIC: &str = "stock_http_request_seconds_count{method=\"GET\",route=\"/v1/stocks/{variant_id}/{warehouse_id}\"}";
 
-/// How many leases and records are shown.
+/// The maximum number of leases, and of records, in a snapshot.
 const MAX_ROWS_SHOWN: usize = 50;
 
-/// How many leases are counted at most.
+/// The count of held leases stops at this number.
 const MAX_LEASES_COUNTED: usize = 100_000;
 
-/// How many commands of visitors may wait.
+/// How many commands from the demo's visitors can be queued.
 const MAX_QUEUED_COMMANDS: usize = 16;
 
-/// What a visitor asks of the demo's instance with this index.
+/// A visitor's command to the demo instance with the given index.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum InstanceCommand {
     Kill(usize),
     Restart(usize),
 }
 
-/// The latest snapshot.
+/// A handle to the control room's data, which a background task keeps up to date.
 #[derive(Debug, Clone)]
 pub(super) struct ControlRoom {
     pub(super) snapshots: watch::Receiver<Arc<Snapshot>>,
-    /// The state of the demo. A new value causes an update at once.
+    /// The state of the demo. Sending a new value triggers an immediate update.
     pub(super) demo: watch::Sender<Value>,
     pub(super) instance_commands: broadcast::Sender<InstanceCommand>,
     /// Collects the outcomes of requests.
@@ -71,7 +71,7 @@ pub(super) struct ControlRoom {
 }
 
 impl ControlRoom {
-    /// Starts the updates. They end with `closing`.
+    /// Spawns the task that updates the snapshot until `closing` is cancelled.
     pub(super) fn open(
         instance: Arc<Instance>,
         forwarding: Option<Arc<Forwarding>>,
@@ -110,7 +110,8 @@ impl ControlRoom {
         }
     }
 
-    /// Adds the records to a snapshot, for a client.
+    /// Returns a copy of the snapshot with the current records filled in, ready to send to a
+    /// client.
     pub(super) async fn with_records(
         &self,
         snapshot: &Snapshot,
@@ -128,13 +129,13 @@ impl ControlRoom {
         demo["instances"].as_array().map_or(0, Vec::len)
     }
 
-    /// The in-process lock node with this number. The first one is 1.
+    /// Returns the in-process lock node with this number, counting from 1.
     pub(super) fn local_node(&self, number: usize) -> Option<&LocalNode> {
         self.instance.locks().local.get(number.checked_sub(1)?)
     }
 }
 
-/// Observes the instance, and keeps the figures of the last seconds.
+/// Builds snapshots of the instance, and keeps recent metric samples for the rates and charts.
 struct SnapshotSampler {
     instance: Arc<Instance>,
     forwarding: Option<Arc<Forwarding>>,
@@ -167,7 +168,7 @@ impl SnapshotSampler {
         }
     }
 
-    /// Adds one second to the charts.
+    /// Samples the metrics, and appends a point to the charts.
     fn sample(&mut self) {
         self.history.push_back((Instant::now(), Figures::now()));
         self.history
@@ -257,7 +258,7 @@ impl SnapshotSampler {
         shown.collect()
     }
 
-    /// The leases that end first, and the number of all leases.
+    /// Returns the leases that are closest to expiry, and the total number held.
     fn leases(&self) -> (Vec<Lease>, usize) {
         let mut held = self.instance.locks().redlock.leases(MAX_LEASES_COUNTED);
         held.sort_unstable_by_key(|lease| lease.remaining);
@@ -313,7 +314,6 @@ impl SnapshotSampler {
     }
 }
 
-/// Whole milliseconds.
 fn whole_millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

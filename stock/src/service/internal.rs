@@ -1,5 +1,5 @@
-//! The routes for other instances. They accept no token of the service, only the credentials of
-//! [`forwarding`].
+//! The endpoints that other instances call. They accept only the credentials of [`forwarding`], not
+//! the service's API tokens.
 
 use std::sync::Arc;
 
@@ -14,7 +14,6 @@ use super::app::App;
 use super::problem::{Code, Problem};
 use crate::forwarding::{self, Forwarding};
 
-/// The most bytes of a challenge.
 const MAX_CHALLENGE_BYTES: usize = 64;
 
 pub(super) fn router() -> Router<App> {
@@ -49,7 +48,8 @@ async fn handle_jobs(
     replies.map_err(|_| Problem::new(Code::INVALID_JSON, "failed to decode the forwarded message"))
 }
 
-/// Returns the credential of a request, if it has one and this instance takes forwarded requests.
+/// Returns the forwarding state and the caller's credential. Fails if the request has no
+/// credential, or this instance does not accept forwarded requests.
 fn forwarding_and_credential<'a>(
     app: &'a App,
     headers: &'a HeaderMap,

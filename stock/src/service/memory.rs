@@ -1,4 +1,4 @@
-//! Limits the memory that the bodies of all requests take together, as text and as parsed lines.
+//! Limits the total memory used by request bodies, both as raw text and as parsed lines.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,24 +7,26 @@ use tokio::sync::Semaphore;
 
 use crate::service::problem::Problem;
 
-/// The bytes that each body may take for itself. So large bodies cannot keep ordinary orders out.
+/// Each body gets this many bytes without a permit, so that large bodies cannot block ordinary
+/// orders.
 const UNMETERED_BYTES_PER_BODY: usize = 8 * 1024;
 
-/// The bytes that larger bodies share.
+/// The size of the pool that larger bodies share.
 const SHARED_BODY_BYTES: usize = 64 * 1024 * 1024;
 
-/// What a line of a waiting request takes: parsed, checked, and as a change of its job. Its text
-/// may have only 25 bytes.
+/// The memory that one line of a waiting request takes up, counting its parsed form, its validated
+/// form and the change in its job. Its text may be as short as 25 bytes.
 const BYTES_PER_PARSED_LINE: usize = 1024;
 
-/// The lines that each body may have for itself.
+/// Each body gets this many parsed lines without a permit.
 const UNMETERED_LINES_PER_BODY: usize = 16;
 
-/// The memory for bodies, with a permit for each byte.
+/// The shared memory pool for bodies, as a semaphore with one permit per byte.
 #[derive(Debug, Clone)]
 pub(super) struct BodyMemory(Arc<Semaphore>);
 
-/// The part of that memory that one request has taken. The last clone returns it.
+/// The memory that one request has reserved from the pool. It is returned when the last clone is
+/// dropped.
 #[derive(Debug, Clone)]
 pub(super) struct MemoryReservation(Arc<ReservedBytes>);
 
@@ -35,7 +37,8 @@ struct ReservedBytes {
 }
 
 impl BodyMemory {
-    /// The largest body always fits, although a buffer grows to twice its length.
+    /// Sizes the pool so that the largest allowed body always fits, even though its buffer can grow
+    /// to twice its length.
     pub(super) fn new(body_limit: usize) -> Self {
         let bytes = SHARED_BODY_BYTES.max(body_limit.saturating_mul(2));
         Self(Arc::new(Semaphore::new(bytes.min(Semaphore::MAX_PERMITS))))
@@ -50,12 +53,13 @@ impl BodyMemory {
 }
 
 impl MemoryReservation {
-    /// Takes what a buffer of this size needs, or rejects the request as `overloaded`.
+    /// Reserves enough memory for a buffer of `size` bytes, or rejects the request as `overloaded`.
     pub(super) fn grow_to(&self, size: usize) -> Result<(), Problem> {
         self.reserve_total(size.saturating_sub(UNMETERED_BYTES_PER_BODY))
     }
 
-    /// The same for a body that was parsed from a text of this length. Its buffer is free then.
+    /// Like [`grow_to`](Self::grow_to), for a body with `lines` lines that was parsed from `length`
+    /// bytes of text. The text's buffer no longer counts at that point.
     pub(super) fn grow_to_parsed(&self, length: usize, lines: usize) -> Result<(), Problem> {
         let line_bytes = lines.saturating_sub(UNMETERED_LINES_PER_BODY) * BYTES_PER_PARSED_LINE;
         self.reserve_total(length.saturating_sub(UNMETERED_BYTES_PER_BODY) + line_bytes)

@@ -1,5 +1,5 @@
-//! The pages: the control room with its views of records and orders, and the page for trying
-//! requests. Their files are part of the program, and they load nothing from other hosts.
+//! The web pages: the control room with its views of records and orders, and the interactive API
+//! documentation. Their files are embedded in the binary, and they load nothing from other hosts.
 
 use axum::Router;
 use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
@@ -10,8 +10,8 @@ use utoipa_swagger_ui::{Config, SwaggerUi};
 
 use super::app::App;
 
-/// The path of each file, and its text. They need no token: the page asks for it before it reads
-/// any data.
+/// The path and contents of each file. They are served without a token, because the page asks for
+/// one before it reads any data.
 pub(super) const STATIC_FILES: [(&str, &str); 16] = [
     ("/", include_str!("pages/room.html")),
     ("/room.css", include_str!("pages/room.css")),
@@ -35,12 +35,12 @@ pub(super) const STATIC_FILES: [(&str, &str); 16] = [
 const PAGE_CSP: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// All pages. `description` is the OpenAPI description.
+/// Builds the router for all pages. `description` is the OpenAPI document to serve.
 pub(super) fn router(description: Value) -> Router<App> {
     static_files_router().merge(docs_router(description))
 }
 
-/// Whether a path belongs to a page, or to the description of the service.
+/// Whether `path` belongs to a web page or the OpenAPI document.
 pub(super) fn is_page_path(path: &str) -> bool {
     STATIC_FILES.iter().any(|(file, _)| *file == path)
         || path == "/openapi.json"
@@ -48,7 +48,7 @@ pub(super) fn is_page_path(path: &str) -> bool {
         || path.starts_with("/docs/")
 }
 
-/// `/openapi.json` and `/docs`. The HTML is ours, so that it fits on phones.
+/// Serves `/openapi.json` and `/docs`. We supply our own HTML so that the page fits on a phone.
 fn docs_router(description: Value) -> Router<App> {
     let config = Config::default()
         .validator_url("none")

@@ -123,7 +123,7 @@ impl Problem {
         Self::new(Code::INVALID_REQUEST, detail)
     }
 
-    /// A temporary error.
+    /// A temporary error, which the client should retry after `retry_after`.
     pub(super) fn unavailable(
         code: Code,
         detail: impl Into<String>,
@@ -151,7 +151,7 @@ impl Problem {
         problem
     }
 
-    /// Names the line that caused the error. The first line is 1.
+    /// Records which line caused the error, counting from 1.
     pub(super) fn with_line(mut self, line: usize) -> Self {
         self.body.detail = format!("line {line}: {}", self.body.detail);
         self.body.line = Some(line);
@@ -168,7 +168,7 @@ impl Problem {
         Id::new(self.body.variant_id?).ok()
     }
 
-    /// Names the SKU that caused the error.
+    /// Records which SKU caused the error.
     pub(super) fn with_sku(mut self, sku: Option<&Sku>) -> Self {
         self.body.sku = sku.map(Sku::to_string);
         self
@@ -182,7 +182,7 @@ impl Problem {
         )
     }
 
-    /// Names the record that caused the error, unless one is named already.
+    /// Records which stock record caused the error, unless one is already set.
     pub(super) fn with_record(mut self, key: StockKey) -> Self {
         self.body.variant_id.get_or_insert(key.variant_id.get());
         self.body.warehouse_id.get_or_insert(key.warehouse_id.get());
@@ -286,7 +286,7 @@ impl From<RepositoryError> for Problem {
     }
 }
 
-/// Turns error responses of libraries into problems.
+/// Converts error responses that come from libraries such as axum into problems.
 pub(super) fn errors_to_problems(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
@@ -302,8 +302,8 @@ pub(super) fn errors_to_problems(response: Response) -> Response {
     Problem::new(code, "the service cannot handle this request").into_response()
 }
 
-/// The response to a method that the path does not support. Paths that OpenAPI does not list are
-/// pages.
+/// Builds the response to an unsupported method. A path that is missing from OpenAPI is a web page,
+/// and so allows only GET.
 pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
     let methods = path
         .into_iter()

@@ -1,8 +1,9 @@
 //! Checks whether the database, the lock nodes and the Redis of resident records work.
 //!
-//! The check takes a lock, because a node can respond and still reject every lock. If lock nodes
-//! fail, all instances are affected alike and go on selling, so they stay ready. `/readyz` needs no
-//! token, so its response names no address, and quotes no server's error.
+//! The check acquires a real lock, because a node can respond and still reject every lock. A
+//! failure of the lock nodes leaves the instance ready, since it affects all instances equally and
+//! they keep selling. `/readyz` needs no token, so its response never includes addresses or
+//! servers' error messages.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -18,23 +19,24 @@ use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
 use crate::store::grants::{FOR_BACKGROUND, FOR_ORDERS};
 
-/// Time limit for the database and the lock nodes. Orchestrators give a health check one second.
+/// The timeout for checking the database and the lock nodes. Orchestrators allow one second for a
+/// health check.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// How long a result is reused.
 const REPORT_TTL: Duration = Duration::from_millis(250);
 
-/// Locked for a moment, to check whether the lock nodes grant locks.
+/// The key that is briefly locked to check that the lock nodes grant locks.
 const TRIAL_LOCK_KEY: &str = "lock:product_stock:readiness";
 
-/// The last result.
+/// Runs the readiness checks, and caches the latest report.
 #[derive(Debug)]
 pub(super) struct Readiness {
     instance: Arc<Instance>,
     last: Mutex<Option<(Instant, ReadinessReport)>>,
 }
 
-/// The state of the parts.
+/// The results of checking the instance's dependencies.
 #[derive(Debug, Clone)]
 pub(super) struct ReadinessReport {
     /// How many lock nodes vote, and how many are needed.
@@ -44,10 +46,10 @@ pub(super) struct ReadinessReport {
     pub(super) faults: Vec<Fault>,
 }
 
-/// A part that does not work.
+/// A problem with one of the instance's dependencies.
 #[derive(Debug, Clone)]
 pub(super) struct Fault {
-    /// The part and its state, for the response.
+    /// Names the dependency and its state. Safe to include in the response.
     pub(super) summary: String,
     /// The full cause, for the log.
     cause: String,
@@ -61,7 +63,7 @@ pub(super) enum FaultImpact {
     /// Requests should go to other instances.
     Fatal,
     NoWrites,
-    /// Changes go on under row locks.
+    /// Changes still succeed, but under row locks alone.
     NoLeases,
     /// Orders work, but forwarding or the change feed may not.
     Limited,
@@ -75,7 +77,7 @@ impl Readiness {
         }
     }
 
-    /// The present state of the instance. Concurrent requests share one check.
+    /// Returns the instance's current readiness. Concurrent requests share one check.
     pub(super) async fn check(&self) -> ReadinessReport {
         let mut last = self.last.lock().await;
         if let Some((at, report)) = &*last
@@ -99,7 +101,7 @@ impl Readiness {
     }
 }
 
-/// Checks all parts at the same time.
+/// Checks all dependencies concurrently.
 async fn check_parts(instance: &Instance) -> ReadinessReport {
     let mut is_schema_newer = false;
     let mut missing_grants = Vec::new();
@@ -138,8 +140,8 @@ async fn check_parts(instance: &Instance) -> ReadinessReport {
     }
 }
 
-/// The problem of a database that rejects writes, is full, or finishes no commit. Reads may work
-/// all the same.
+/// Returns a fault if the database rejects writes, is full, or cannot complete commits. Reads may
+/// still work in those cases.
 async fn check_writes(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
     match timeout(CHECK_TIMEOUT, store.try_to_write()).await {
@@ -167,7 +169,8 @@ async fn check_writes(instance: &Instance) -> Option<Fault> {
     })
 }
 
-/// The missing grants that orders do not need. Errors are left to the check of the schema.
+/// Checks the grants that background work needs but orders do not. Errors are ignored, because the
+/// schema check reports them.
 async fn check_background_grants(instance: &Instance) -> Option<Fault> {
     let missing = timeout(
         CHECK_TIMEOUT,
@@ -176,7 +179,7 @@ async fn check_background_grants(instance: &Instance) -> Option<Fault> {
     Fault::from_missing_grants(&missing.await.ok()?.ok()?, FaultImpact::Limited)
 }
 
-/// The problem of the Redis of resident records, if it has one.
+/// Checks the Redis for resident records, if this instance uses one.
 async fn check_resident_redis(instance: &Instance) -> Option<Fault> {
     let resident = instance.resident()?;
     let mut is_full = false;
@@ -199,7 +202,7 @@ async fn check_resident_redis(instance: &Instance) -> Option<Fault> {
     ping_fault.or(full)
 }
 
-/// The problem of a part, if it has one.
+/// Waits for `response`, and returns a fault if it fails or times out.
 async fn check_part(
     part: &str,
     address: &(dyn Display + Sync),
@@ -216,8 +219,8 @@ async fn check_part(
     }
 }
 
-/// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no
-/// lock is needed.
+/// Returns the number of voting lock nodes and the quorum, plus a fault if too few vote. Returns
+/// `None` if this instance needs no locks.
 async fn check_lock_nodes(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     if instance.kind() != RepositoryKind::Redlock
         || matches!(instance.config().locks, LockSource::None)

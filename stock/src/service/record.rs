@@ -1,4 +1,4 @@
-//! A record as JSON. Responses, problems and the control room show it.
+//! The JSON form of a record, as used in responses, errors and the control room.
 
 use serde::Serialize;
 use utoipa::ToSchema;

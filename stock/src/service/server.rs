@@ -1,7 +1,7 @@
 //! The HTTP server: everything between a socket and a handler.
 //!
-//! Reading order: `listener` (connections), `routes` (before and after the start), `layers` (every
-//! request), `access` and `scope` (tokens).
+//! Reading order: `listener` (connections), `routes` (routing during and after startup), `layers`
+//! (middleware for every request), `access` and `scope` (tokens).
 
 pub(super) mod access;
 pub(super) mod layers;

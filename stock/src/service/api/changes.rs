@@ -25,7 +25,7 @@ use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::store::feed::ChangeCursor;
 
-/// How long a request waits for changes at most.
+/// The longest that a long poll may wait for changes.
 const MAX_POLL_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -98,8 +98,8 @@ async fn read_changes(
         .into_response())
 }
 
-/// The cursor of a request. A browser that reconnects repeats its first URL, so the header comes
-/// first.
+/// Extracts the request's cursor. `Last-Event-ID` takes precedence over `after`, because a
+/// reconnecting browser repeats its original URL.
 fn request_cursor(
     headers: &HeaderMap,
     query: &ChangesQuery,

@@ -1,4 +1,4 @@
-//! The OpenAPI description, made from the handlers.
+//! Generates the OpenAPI document from the handlers.
 
 pub(super) mod problems;
 
@@ -9,14 +9,12 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement
 
 use crate::service::problem::ProblemBody;
 
-/// The introduction of the description.
 const API_INTRODUCTION: &str = "Tracks the stock of each item in each warehouse. A unit is either available, \
     locked for an unpaid order, or reserved for a paid one.\n\nEvery change needs a `request_id`, \
     in the body or as an `Idempotency-Key` header. Retrying is safe: a repeated request changes \
     nothing, and returns the original response. Errors are `application/problem+json` objects \
     with a stable `code`.";
 
-/// What the description says about tokens.
 const TOKEN_DESCRIPTION: &str = "Send `STOCK_API_TOKEN`, or a token from `STOCK_TOKENS`. A `read` token can \
     read and list records, and an `order` token can also read and change orders. A `monitor` \
     token can send any `GET`, and an `admin` token any request.";
@@ -36,8 +34,8 @@ const TOKEN_DESCRIPTION: &str = "Send `STOCK_API_TOKEN`, or a token from `STOCK_
 )]
 struct Description;
 
-/// The general part of the description. It offers a token even if this instance needs none, so that
-/// a client that is generated from it works with every instance.
+/// Builds the OpenAPI document without any routes. It declares token authentication even if this
+/// instance needs no token, so that a client generated from it works with any instance.
 pub(super) fn base_document(needs_token: bool) -> OpenApi {
     let mut description = Description::openapi();
     let bearer = HttpBuilder::new()
@@ -53,7 +51,7 @@ pub(super) fn base_document(needs_token: bool) -> OpenApi {
     description
 }
 
-/// The description as `/openapi.json` has it, with examples.
+/// Converts the document to the JSON served at `/openapi.json`, adding examples.
 pub(super) fn to_json(description: &OpenApi) -> Value {
     let mut description = serde_json::json!(description);
     let examples = serde_json::from_str(include_str!("examples.json"))
@@ -62,8 +60,8 @@ pub(super) fn to_json(description: &OpenApi) -> Value {
     description
 }
 
-/// Gives each field the example for its name, unless it has its own. Many responses share their
-/// field names.
+/// Adds an example to every field that lacks one. Examples are looked up by field name, because
+/// many responses have fields in common.
 fn add_examples(schema: &mut Value, examples: &Value) {
     for (name, field) in schema
         .get_mut("properties")

@@ -23,7 +23,7 @@ use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::store::{MAX_PAGE, PageSize};
 
-/// The parameters in a path.
+/// Like axum's `Path` extractor, but rejects invalid parameters with a [`Problem`].
 pub(super) struct PathParams<T>(pub(super) T);
 
 impl<T: DeserializeOwned + Send> FromRequestParts<App> for PathParams<T> {
@@ -37,7 +37,7 @@ impl<T: DeserializeOwned + Send> FromRequestParts<App> for PathParams<T> {
     }
 }
 
-/// The parameters in a query.
+/// Like axum's `Query` extractor, but rejects invalid parameters with a [`Problem`].
 pub(super) struct QueryParams<T>(pub(super) T);
 
 impl<T: DeserializeOwned> FromRequestParts<App> for QueryParams<T> {
@@ -95,7 +95,8 @@ pub(super) fn id<'de, D: Deserializer<'de>, T: From<Id>>(deserializer: D) -> Res
         .map_err(D::Error::custom)
 }
 
-/// Parses the variant of a path, where a client may try a SKU.
+/// Parses the variant id in a path. Clients may try a SKU there, so the error says where to send
+/// one instead.
 pub(super) fn variant_in_path<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Id, D::Error> {
     id(deserializer).map_err(|error| {
         D::Error::custom(format!(
@@ -131,7 +132,7 @@ pub(super) fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PageSi
         .ok_or_else(|| D::Error::custom(format!("expected 1 to {MAX_PAGE}")))
 }
 
-/// Only digits are allowed. The standard library would also accept a sign.
+/// Parses an id made up of digits only. `str::parse` alone would also accept a sign.
 pub(super) fn parse_id(text: &str) -> Result<Id, String> {
     let number = text
         .parse()

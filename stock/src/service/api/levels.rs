@@ -14,7 +14,7 @@ use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::service::record::Record;
 
-/// Most warehouses in a query.
+/// The maximum number of warehouses in one query string.
 const MAX_WAREHOUSES: usize = 10;
 
 /// The parameters of a read by SKU.

@@ -1,5 +1,5 @@
-//! The lines of baskets, orders and new records: the records that they name, and errors that name a
-//! line.
+//! Helpers for the lines of baskets, orders and new records: finding which record a line refers to,
+//! and adding the line's details to responses and errors.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::inventory::RecordName;
 use crate::service::app::App;
 use crate::service::problem::Problem;
 
-/// How long a decided request waits for its SKUs.
+/// How long to wait for the SKUs to show in a response, once the request's outcome is known.
 const SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Converts each line. An error names its line.
+/// Converts each line, adding the line number to any error.
 pub(super) fn convert_lines<L, T>(
     lines: impl IntoIterator<Item = L>,
     mut convert: impl FnMut(L) -> Result<T, Problem>,
@@ -25,7 +25,7 @@ pub(super) fn convert_lines<L, T>(
         .collect()
 }
 
-/// The record that the fields of a line name.
+/// Works out which record a line's fields refer to.
 pub(super) fn record_name(
     sku: Option<&str>,
     variant_id: Option<&Number>,
@@ -42,12 +42,12 @@ pub(super) fn record_name(
     })
 }
 
-/// The SKUs that a response shows, by variant. At first they are those that its request has named.
+/// The SKUs to show in a response, by variant id. Starts out with the SKUs that the request used.
 #[derive(Debug, Default)]
 pub(super) struct ResponseSkus(HashMap<Id, Sku>);
 
 impl ResponseSkus {
-    /// Takes the SKU of each line, if it has one, and the key of each line.
+    /// Pairs each line's SKU, if it has one, with the variant in that line's key.
     pub(super) fn new<'a>(skus: impl Iterator<Item = Option<&'a str>>, keys: &[StockKey]) -> Self {
         let named =
             |(sku, key): (Option<&str>, &StockKey)| Some((key.variant_id, Sku::new(sku?).ok()?));
@@ -58,8 +58,8 @@ impl ResponseSkus {
         self.0.keys().copied().collect()
     }
 
-    /// Adds the present SKUs of these variants. The request is decided already, so it does not fail
-    /// without them.
+    /// Looks up the current SKUs of these variants. A failed lookup is ignored, because the
+    /// request's outcome is already decided.
     pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
         let found = app.inventory.skus_to_show(&variant_ids);
         if let Ok(Ok(found)) = tokio::time::timeout(SKU_LOOKUP_TIMEOUT, found).await {
@@ -67,8 +67,8 @@ impl ResponseSkus {
         }
     }
 
-    /// Like [`add_record_to`](Self::add_record_to), also for a record that the request has not
-    /// named by its SKU.
+    /// Like [`add_record_to`](Self::add_record_to), but also looks up the SKU, in case the request
+    /// did not refer to the record by SKU.
     pub(super) async fn look_up_and_add_record_to(
         mut self,
         app: &App,
@@ -87,7 +87,7 @@ impl ResponseSkus {
         self.0.get(&key.variant_id)
     }
 
-    /// Adds the record and the SKU of its line to an error. `keys` has the key of each line.
+    /// Adds the failing line's record and SKU to an error. `keys` has one key per line.
     pub(super) fn add_record_to(&self, problem: Problem, keys: &[StockKey]) -> Problem {
         match problem.line().and_then(|line| keys.get(line - 1)) {
             Some(&key) => problem.with_record(key).with_sku(self.get(key)),

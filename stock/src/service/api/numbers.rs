@@ -13,41 +13,41 @@ use crate::domain::operation::{Id, MAX_INTEGER, Quantity};
 use crate::domain::request::OrderId;
 use crate::service::problem::{Code, Problem};
 
-/// How many characters of an invalid number its error quotes.
+/// How many characters of an invalid number to quote in the error.
 const MAX_QUOTED_CHARS: usize = 30;
 
-/// Any JSON number, or a string of digits. Later checks reject invalid ones with the code of their
-/// field.
+/// Any JSON number, or a string of digits. Validation happens later, so that an invalid value gets
+/// the error code for its field.
 ///
 /// OpenAPI describes it as a quantity, or as an [`IdInput`].
 #[derive(Debug)]
 pub(super) enum Number {
     Whole(u64),
-    /// Negative, a fraction, or too large, as it is quoted in errors.
+    /// A negative, fractional or oversized number, kept as text to quote in errors.
     Other(String),
 }
 
 impl Number {
-    /// The number as a quantity.
+    /// Validates the number as a quantity.
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
         let rejected = || self.range_error("the quantity", MAX_INTEGER);
         quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, rejected()))
     }
 
-    /// The number as the units that must stay available.
+    /// Validates the number as a `keep`: the units that must stay available.
     pub(super) fn keep(&self) -> Result<Quantity, Problem> {
         let units = self.whole().and_then(|units| Quantity::new(units).ok());
         units.ok_or_else(|| Problem::invalid(self.range_error("keep", MAX_INTEGER)))
     }
 
-    /// The number as an id.
+    /// Validates the number as an id. `name` is the field to blame in the error.
     pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
         let id = self.whole().and_then(|number| Id::new(number).ok());
         id.ok_or_else(|| Problem::invalid(self.range_error(name, Id::MAX.get())))
     }
 
-    /// A whole number up to 2^53 − 1.
+    /// Validates the number as a whole number up to 2^53 − 1.
     pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
         let number = self.whole().filter(|number| *number <= MAX_INTEGER);
         number.ok_or_else(|| Problem::invalid(self.range_error(name, MAX_INTEGER)))
@@ -69,7 +69,7 @@ impl Number {
     }
 }
 
-/// The id in a field that may be left out.
+/// Validates the id in an optional field.
 pub(super) fn optional_id(number: Option<&Number>, name: &str) -> Result<Option<u64>, Problem> {
     number.map(|number| Ok(number.id(name)?.get())).transpose()
 }
@@ -97,8 +97,8 @@ impl Visitor<'_> for NumberVisitor {
         Ok(u64::try_from(number).map_or_else(|_| Number::Other(number.to_string()), Number::Whole))
     }
 
-    /// JSON Schema also counts 3.0 as whole, and some languages send it. Above 2^53 − 1 such a
-    /// number may be rounded.
+    /// Accepts floats such as 3.0, which JSON Schema counts as integers and some languages send.
+    /// Above 2^53 − 1 they are not accepted, because they may have been rounded.
     #[allow(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -122,7 +122,7 @@ impl Visitor<'_> for NumberVisitor {
     }
 }
 
-/// The id of an order or a customer: a string, or a whole number, which stands for its digits.
+/// An order id or customer id, sent as a string or a whole number. A number is read as its digits.
 #[derive(Debug)]
 pub(super) struct OrderIdInput(String);
 

@@ -7,8 +7,8 @@ use crate::domain::operation::{Operation as LoggedOperation, Quantity, StockKey}
 use crate::domain::request::Change;
 use crate::service::problem::{Code, Problem};
 
-/// An operation of the API. The log has only seven actions, so a new operation is a row of
-/// [`ALL_OPERATIONS`].
+/// An operation that the API accepts. The log is limited to seven actions, so add a new operation
+/// as an entry in [`ALL_OPERATIONS`].
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Operation {
     name: &'static str,

@@ -1,5 +1,5 @@
-//! Changes: single operations, several operations all or nothing, and the responses to earlier
-//! requests.
+//! The endpoints that apply a single operation or a basket, and that look up the response to an
+//! earlier request.
 
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
@@ -27,10 +27,10 @@ use crate::service::problem::{Code, Problem};
 use crate::service::server::scope::check_lines;
 use crate::settings::Scope;
 
-/// The header with the request id, under which the log has the request.
+/// The response header with the id under which the request is logged.
 const REQUEST_ID_HEADER: HeaderName = HeaderName::from_static("stock-request-id");
 
-/// Says that the request had been applied before.
+/// The response header that says whether the request had already been applied.
 const REPLAYED_HEADER: HeaderName = HeaderName::from_static("stock-replayed");
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -40,7 +40,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(read_request))
 }
 
-/// Makes a type for the body of an operation: the given fields, and those of every operation.
+/// Defines a request body with the given fields, plus those that all operations share.
 macro_rules! operation_body {
     ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
         #[derive(Debug, Deserialize, ToSchema)]
@@ -286,13 +286,14 @@ async fn read_request(
     Ok(Json(answer.ok_or_else(unknown)?.into()))
 }
 
-/// The order whose hold each change moves.
+/// Returns, for each change, the order whose hold it affects.
 fn order_ids_of(request: &Request) -> Vec<Option<OrderId>> {
     let changes = request.changes.iter();
     changes.map(|change| change.hold_of().cloned()).collect()
 }
 
-/// Returns the headers and the body of a response. `orders` has the order of each of its records.
+/// Builds the headers and body of the response to a change. `orders` gives the order id for each
+/// record in `answer`.
 pub(super) async fn build_response(
     app: &App,
     answer: Answer,

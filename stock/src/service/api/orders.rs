@@ -1,4 +1,4 @@
-//! Orders: lock the lines, read the order, and move what it holds.
+//! The endpoints for whole orders: locking lines, reading an order, and moving its units.
 
 mod bodies;
 mod responses;
@@ -117,7 +117,7 @@ async fn lock_order(
     run_order_request(&app, permit, request, body.lines()).await
 }
 
-/// Makes the handler of a verb that moves the holds of an order.
+/// Defines the handler for an endpoint that moves an order's units.
 macro_rules! order_handler {
     ($(#[doc = $about:tt])* $handler:ident, $path:literal, $body:ident, $call:expr, $($example:tt)+) => {
         $(#[doc = $about])*
@@ -213,8 +213,8 @@ order_handler! {
     {"request_id": "order-44-extend", "expires_in": 600}
 }
 
-/// Runs a request that was made of these lines. Its response and its error have the SKUs of their
-/// records.
+/// Runs an order request built from `lines`, and adds the records' SKUs to the response or the
+/// error.
 async fn run_order_request(
     app: &App,
     permit: WritePermit,

@@ -23,7 +23,8 @@ pub(super) struct Records {
 }
 
 impl Records {
-    /// The response to a request. A retry has `holds`: the present holds of its orders.
+    /// Builds the response to a request. For a retry, `holds` contains the current holds of its
+    /// orders.
     pub(super) fn new(
         records: Vec<StockRecord>,
         sku_of: impl Fn(&StockRecord) -> Option<Sku>,
@@ -220,7 +221,7 @@ impl<T, U: From<T>> From<Page<T>> for List<U> {
     }
 }
 
-/// By RFC 3339, in UTC, with microseconds.
+/// Formats a time as RFC 3339, in UTC and with microseconds.
 pub(super) fn format_timestamp(time: SystemTime) -> String {
     humantime::format_rfc3339_micros(time).to_string()
 }

@@ -21,7 +21,7 @@ use crate::service::problem::Problem;
 use crate::service::record::Record;
 use crate::store::PageSize;
 
-/// The header with the cache level that had the record.
+/// The response header that names the cache level that served the record.
 const CACHE_LEVEL_HEADER: HeaderName = HeaderName::from_static("x-cache");
 
 pub(super) fn router() -> OpenApiRouter<App> {

@@ -1,6 +1,7 @@
-//! The present levels and the SKUs of the busiest records, which other instances may have changed.
+//! Reads the current levels and SKUs of the busiest records, since other instances may have changed
+//! them.
 //!
-//! They are read only while a client watches, and once for all clients.
+//! The records are read only while a client is watching, and all clients share each read.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -15,11 +16,11 @@ use crate::inventory::{Error, Inventory};
 use crate::repository::StockRepository as _;
 use crate::service::record::Record;
 
-/// How long a read is awaited, and how long clients share its result. The page must go on while the
-/// database hangs.
+/// How long to wait for a read, and how long clients then share its result. It is short because the
+/// page must keep updating while the database hangs.
 const READ_TIMEOUT_AND_TTL: Duration = Duration::from_millis(500);
 
-/// The latest read.
+/// Caches the latest read for all clients.
 #[derive(Debug, Default)]
 pub(super) struct CurrentRecords(Mutex<LastRead>);
 
@@ -27,16 +28,16 @@ pub(super) struct CurrentRecords(Mutex<LastRead>);
 struct LastRead {
     /// When the latest attempt ended.
     tried_at: Option<Instant>,
-    /// The records that it was for.
+    /// The records that the latest attempt tried to read.
     keys: Vec<StockKey>,
-    /// Whether it has succeeded. Otherwise `records` are from an earlier one.
+    /// Whether the latest attempt succeeded. If not, `records` is left over from an earlier one.
     is_current: bool,
     records: HashMap<StockKey, WithSku<StockRecord>>,
 }
 
 impl CurrentRecords {
-    /// Returns these records as they are now. Without the database, returns the newest versions
-    /// that are known.
+    /// Returns the current state of the `seen` records. If the database is unavailable, falls back
+    /// to the newest known versions.
     pub(super) async fn refresh(&self, seen: &[StockRecord], inventory: &Inventory) -> Vec<Record> {
         let mut latest = self.0.lock().await;
         let keys: Vec<_> = seen.iter().map(|record| record.key).collect();
@@ -63,7 +64,8 @@ impl CurrentRecords {
 }
 
 impl LastRead {
-    /// `None` for a record that a restored database does not have.
+    /// Chooses which version of a record to show. Returns `None` if the database no longer has the
+    /// record, as after a restore.
     fn record_to_show(&self, seen: &StockRecord) -> Option<Record> {
         let Some(read) = self.records.get(&seen.key) else {
             return (!self.is_current).then(|| Record::from(*seen));
@@ -74,7 +76,8 @@ impl LastRead {
     }
 }
 
-/// Reads past the caches, whose figures must count only the reads of clients.
+/// Reads the records without going through the caches, whose metrics must count only clients'
+/// reads.
 async fn read_uncached(
     keys: &[StockKey],
     inventory: &Inventory,

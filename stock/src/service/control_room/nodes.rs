@@ -12,10 +12,10 @@ use utoipa::ToSchema;
 use super::whole_millis;
 use crate::instance::{LocalNode, Locks};
 
-/// A node that takes longer counts as hanging.
+/// A node that takes longer than this to respond is shown as hung.
 const NODE_CHECK_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// How the names begin that are inspected. No client locks them.
+/// The prefix of the lock names that the checks inspect. No client ever locks these names.
 const PROBE_KEY_PREFIX: &str = "lock:product_stock:room";
 
 /// A lock node.
@@ -38,7 +38,7 @@ pub(in crate::service) struct Node {
     detail: Option<String>,
 }
 
-/// Checks every node.
+/// Checks the health of every lock node, and remembers the results.
 pub(super) struct NodeChecks {
     redlock: Redlock,
     nodes: Vec<CheckedNode>,
@@ -50,12 +50,13 @@ struct CheckedNode {
     node: Node,
     /// When the node entered its state.
     since: Instant,
-    /// How many checks have succeeded. Each inspects another name, until one fails. So a single
-    /// shard of a cluster soon fails for good, whichever hash slots it has.
+    /// The number of successful checks, which is part of the inspected name. The name therefore
+    /// changes until a check fails, and then stays the same. That way, a node that is only one
+    /// shard of a cluster soon fails permanently, whichever hash slots it owns.
     successes: u64,
 }
 
-/// Why a node has not responded.
+/// Why the check of a node failed.
 struct CheckFailure {
     state: &'static str,
     detail: String,
@@ -100,8 +101,8 @@ impl NodeChecks {
     }
 }
 
-/// Returns the time until the response. A node that `runs` hangs, even if its connection was given
-/// up.
+/// Measures the node's round-trip time. If `is_running` is set, any failure is reported as a hang,
+/// even if the client has already dropped the connection.
 async fn measure_round_trip(
     node: &CheckedNode,
     is_running: bool,

@@ -1,4 +1,4 @@
-//! Counts and times requests that change something, and remembers their records.
+//! Counts and times write requests, and tracks which records are the busiest.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,7 +12,7 @@ use crate::domain::unit_of_work::Answer;
 use crate::inventory::ErrorKind;
 use crate::repository::RepositoryError;
 
-/// How many records are remembered at most.
+/// The maximum number of records whose use is tracked.
 const MAX_TRACKED_RECORDS: usize = 1_024;
 
 /// Reports the outcomes of requests, and remembers the busiest records.
@@ -74,9 +74,8 @@ impl Requests {
         }
     }
 
-    /// The records that were used most often lately, `most` of them at most. Must be called once a
-    /// second, because each call halves the counts. Unused records stay until others need the
-    /// space.
+    /// Returns up to `most` of the records with the most recent activity. Call this once a second,
+    /// because each call halves the counts. Idle records are kept until their space is needed.
     pub(super) fn busiest(&self, most: usize) -> Vec<StockRecord> {
         let mut records = self.records();
         let mut busiest: Vec<_> = records.values().copied().collect();

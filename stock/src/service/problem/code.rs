@@ -8,8 +8,8 @@ use crate::domain::code::Code as LibraryCode;
 
 /// The `code` of an error response.
 ///
-/// The library's enum is public and exhaustive. So a new code is a constant here, and is listed in
-/// [`all`](Self::all).
+/// The library's enum is public and exhaustive, so it cannot gain variants. Add a new code as a
+/// constant here instead, and list it in [`all`](Self::all).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::service) struct Code {
     pub(in crate::service) name: &'static str,
@@ -17,7 +17,7 @@ pub(in crate::service) struct Code {
     pub(in crate::service) meaning: &'static str,
 }
 
-/// Makes a constant for each of the library's codes that the service itself responds with.
+/// Defines a constant for each library code that the service itself returns.
 macro_rules! library_codes {
     ($($name:ident = $code:ident,)*) => {
         $(pub(in crate::service) const $name: Self = Self::from_library(LibraryCode::$code);)*
@@ -58,7 +58,7 @@ impl Code {
         NOT_READY = NotReady,
     }
 
-    /// Every code, in the order of the statuses.
+    /// Returns every code, sorted by status.
     pub(in crate::service) fn all() -> Vec<Self> {
         let mut all: Vec<_> = LibraryCode::ALL
             .iter()

@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
-/// The characters of a word in a detail. Each valid value fits, with its quotes.
+/// The maximum length of one word in a `detail`. Any valid value fits, including its quotes.
 const MAX_WORD_CHARS: usize = 140;
 
-/// The characters of a detail.
+/// The maximum length of a whole `detail`.
 const MAX_DETAIL_CHARS: usize = 700;
 
-/// Shortens a detail, which may quote anything that the client has sent.
+/// Limits the length of a `detail`, since it can quote arbitrary input from the client.
 pub(super) fn shorten_detail(detail: &str) -> String {
     let words = detail.split(' ');
     let words: Vec<_> = words
@@ -17,7 +17,8 @@ pub(super) fn shorten_detail(detail: &str) -> String {
     elide_middle(&words.join(" "), MAX_DETAIL_CHARS).into_owned()
 }
 
-/// Keeps both ends of a long text: the start says what is wrong, and the end what is allowed.
+/// Cuts the middle out of a long text. Both ends matter: the start says what is wrong, and the end
+/// says what is allowed.
 fn elide_middle(text: &str, most: usize) -> Cow<'_, str> {
     let mut starts = text.char_indices().map(|(start, _)| start);
     match (starts.nth(most / 2), starts.nth_back(most / 2 - 1)) {

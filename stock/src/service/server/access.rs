@@ -1,10 +1,13 @@
 //! Access control: tokens, and protection from other websites.
 //!
-//! Another website can point a host name of its own at the loopback address, and let a browser send
-//! requests there (DNS rebinding). So the Host header must have a known name. Without a token, the
-//! Origin must be the address of the request, or one of `STOCK_ORIGINS`. Other websites do not know
-//! the token, and browsers do not send it by themselves, unlike cookies. So with a token any Origin
-//! is allowed, and host names are only checked if `STOCK_HOSTS` is set.
+//! A malicious website can point one of its own host names at the loopback address, and have a
+//! browser send requests there (DNS rebinding). To prevent that, the Host header must contain a
+//! known name. If no token is configured, the Origin must also match the request's address or be
+//! listed in `STOCK_ORIGINS`.
+//!
+//! If a token is configured, any Origin is allowed, and host names are checked only if
+//! `STOCK_HOSTS` is set. That is safe because other websites do not know the token and, unlike a
+//! cookie, browsers do not send it automatically.
 
 use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, ORIGIN, RETRY_AFTER};
@@ -18,15 +21,15 @@ use crate::service::pages;
 use crate::service::problem::{Code, Problem};
 use crate::settings::{Scope, Settings, Token};
 
-/// Health checks. They always get a response: load balancers send no Host header, or any name, and
-/// the responses are no secret.
+/// The paths of the health probes, which skip all access checks. Load balancers may send any Host
+/// header or none, and the responses contain nothing secret.
 pub(in crate::service) const PROBE_PATHS: [&str; 2] = ["/healthz", "/readyz"];
 
-/// Marks a request beyond `STOCK_CLIENTS`. It is rejected, unless it is a health check.
+/// Marks a request that exceeds `STOCK_CLIENTS`. Such a request is rejected unless it is a probe.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service) struct OverClientLimit;
 
-/// What decides about access.
+/// The tokens, host names and origins that the service accepts.
 #[derive(Debug)]
 pub(in crate::service) struct AccessPolicy {
     tokens: Vec<Token>,
@@ -43,7 +46,7 @@ impl AccessPolicy {
         }
     }
 
-    /// Lets a request pass with the scope of its token, or rejects it with the reason.
+    /// Checks the request and attaches its token's scope, or returns the reason for rejecting it.
     pub(in crate::service) fn admit(&self, request: &mut Request) -> Result<(), Problem> {
         if let Some(scope) = check_access(self, request)? {
             request.extensions_mut().insert(scope);
@@ -52,7 +55,7 @@ impl AccessPolicy {
     }
 }
 
-/// Lets pages of these origins read responses.
+/// Builds the CORS layer that lets pages from these origins read responses.
 pub(in crate::service) fn cors_layer(origins: &[HeaderValue]) -> CorsLayer {
     let ours = [
         "idempotency-key",
@@ -76,7 +79,7 @@ pub(in crate::service) fn cors_layer(origins: &[HeaderValue]) -> CorsLayer {
         .expose_headers([RETRY_AFTER, name, id_in_response, replayed, cache])
 }
 
-/// Returns the scope of the token, if the request needs one.
+/// Runs all access checks. Returns the token's scope, or `None` if the request needs no token.
 fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope>, Problem> {
     let path = request.uri().path();
     if PROBE_PATHS.contains(&path) {
@@ -118,8 +121,8 @@ fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope
     Ok(Some(scope))
 }
 
-/// The host and port of the request, in lower case: from the Host header, or from the address in
-/// HTTP/2.
+/// Returns the request's host and port in lower case, from the Host header or, in HTTP/2, from the
+/// URI.
 fn request_authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let rejected = || {
         Problem::new(
@@ -154,7 +157,8 @@ fn is_allowed_host(policy: &AccessPolicy, authority: &str) -> bool {
         || policy.hosts.iter().any(|host| host == name)
 }
 
-/// Whether the request comes from a page of this service, from an allowed origin, or from no page.
+/// Whether the request comes from one of this service's pages or an allowed origin, or has no
+/// Origin header at all.
 fn is_known_origin(policy: &AccessPolicy, headers: &HeaderMap, authority: &str) -> bool {
     let mut origins = headers.get_all(ORIGIN).iter();
     let Some(origin) = origins.next() else {
@@ -172,14 +176,15 @@ fn is_known_origin(policy: &AccessPolicy, headers: &HeaderMap, authority: &str) 
         && origins.next().is_none()
 }
 
-/// The token that a request has.
+/// Extracts the bearer token from the `Authorization` header.
 fn bearer_token(headers: &HeaderMap) -> Option<&[u8]> {
     let (scheme, given) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let is_bearer = scheme.eq_ignore_ascii_case("bearer");
     is_bearer.then(|| given.trim().as_bytes())
 }
 
-/// The scope of a token. The time of the comparison reveals only the lengths of the tokens.
+/// Looks up a token's scope. The comparison takes constant time, so timing reveals only the lengths
+/// of the tokens.
 fn find_token_scope(tokens: &[Token], given: &[u8]) -> Option<Scope> {
     let is_given = |token: &&Token| given.ct_eq(token.secret.reveal().as_bytes()).into();
     tokens.iter().find(is_given).map(|token| token.scope)

@@ -1,6 +1,6 @@
-//! What every request passes on its way to a handler and back.
+//! The middleware that every request passes through on its way to a handler and back.
 //!
-//! It is a single layer of axum, because each layer copies the request and allocates a future.
+//! It is all one axum layer, because each extra layer would copy the request and allocate a future.
 
 mod headers;
 mod meters;
@@ -38,12 +38,11 @@ use crate::settings::Token;
 /// change.
 const LOG_TARGET: &str = "stock::service::layers";
 
-/// The state of the layer.
 #[derive(Debug)]
 pub(in crate::service) struct MiddlewareState {
     app: App,
     access: AccessPolicy,
-    /// Set if pages of other origins may read responses.
+    /// Set if pages from other origins are allowed to read responses.
     cross_origin: Option<CorsLayer>,
     memory: BodyMemory,
     meters: HttpMetrics,
@@ -63,7 +62,7 @@ impl MiddlewareState {
         }
     }
 
-    /// Lets the handler respond, if the request may pass. Every error becomes a problem.
+    /// Checks access, and then runs the handler. Every error response is converted into a problem.
     async fn handle(&self, mut request: Request, next: Next) -> Response {
         if let Err(problem) = self.access.admit(&mut request) {
             return problem.into_response();
@@ -84,7 +83,7 @@ impl MiddlewareState {
         }
     }
 
-    /// The same with the headers for other origins. Their preflight requests need no token.
+    /// Like [`handle`](Self::handle), but adds CORS headers. Preflight requests need no token.
     async fn handle_with_cors(&self, cors: &CorsLayer, request: Request, next: Next) -> Response {
         let handle =
             service_fn(|request| self.handle(request, next.clone()).map(Ok::<_, Infallible>));
@@ -92,11 +91,12 @@ impl MiddlewareState {
     }
 }
 
-/// Responds to a request to the open service.
+/// Handles a request once the service has started.
 ///
-/// If the rest of its body does not arrive in time, or the service is about to end, the response
-/// says that the connection is closed. So a load balancer does not reuse it. Other instances keep
-/// theirs, and hear that this one is no writer.
+/// The response says `Connection: close` if the rest of the body does not arrive in time, or if the
+/// service is about to shut down, so that a load balancer does not reuse the connection. Other
+/// instances keep their connections during a shutdown, and learn over them that this instance is
+/// not the writer.
 pub(in crate::service) async fn serve(
     State(state): State<Arc<MiddlewareState>>,
     mut request: Request,
@@ -123,12 +123,12 @@ pub(in crate::service) async fn serve(
     response
 }
 
-/// False for a request of another instance.
+/// Whether the request comes from a client rather than another instance.
 fn is_from_client(request: &Request) -> bool {
     !request.uri().path().starts_with(forwarding::PREFIX)
 }
 
-/// Responds to a request that comes before the service is open.
+/// Logs and counts a request that arrives while the service is still starting.
 pub(in crate::service) async fn serve_during_startup(request: Request, next: Next) -> Response {
     let meters = HttpMetrics::new();
     let log = RequestLog::start(&request, &meters);
@@ -137,7 +137,7 @@ pub(in crate::service) async fn serve_during_startup(request: Request, next: Nex
     response
 }
 
-/// What the log, the metrics and the headers of the response need of a request.
+/// The details of a request that are kept for logging, metrics and response headers.
 struct RequestLog {
     id: HeaderValue,
     span: Span,
@@ -145,7 +145,8 @@ struct RequestLog {
     route: Option<MatchedPath>,
     is_docs: bool,
     started: Instant,
-    /// Also dropped if the client disconnects.
+    /// Counts the request as in flight until it is dropped, which also happens if the client
+    /// disconnects.
     _in_flight: Counted,
 }
 

@@ -27,25 +27,26 @@ use super::routes::Routes;
 use crate::error_chain::chain;
 use crate::settings::{Settings, TlsFiles};
 
-/// How many connections may wait to be accepted. A client that finds the queue full loses a second.
+/// How many connections may wait to be accepted. If the queue is full, a client is delayed by a
+/// second.
 const LISTEN_BACKLOG: u32 = 1024;
 
 /// The pause after the system failed to accept a connection.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The socket of the service and its connections. Dropping it closes the socket, and cuts the
-/// connections off.
+/// The listening socket and its open connections. Dropping it closes the socket and aborts the
+/// connections.
 pub(in crate::service) struct Listener {
     socket: TcpListener,
     tls: Option<TlsAcceptor>,
     idle_timeout: Duration,
     slots: Arc<ConnectionSlots>,
-    /// A connection that waits for a slot. It is here so that [`accept`](Self::accept) can be
-    /// cancelled.
+    /// An accepted connection that is waiting for a slot. Storing it here makes
+    /// [`accept`](Self::accept) cancel safe.
     awaiting_slot: Option<TcpStream>,
     connections: JoinSet<()>,
     pub(in crate::service) routes: Arc<Routes>,
-    /// Cancelled to close each connection after its requests in flight.
+    /// Cancel this to close each connection once its requests in flight have finished.
     pub(in crate::service) closing: CancellationToken,
 }
 
@@ -67,7 +68,8 @@ impl Listener {
         }
     }
 
-    /// Accepts connections until the future is dropped. Those that are open then continue.
+    /// Accepts connections until the future is dropped. Connections that are already open keep
+    /// being served.
     pub(in crate::service) async fn accept(&mut self) -> Infallible {
         loop {
             if let Err(error) = self.accept_one().await {
@@ -84,8 +86,8 @@ impl Listener {
         self.close(grace).await
     }
 
-    /// Closes the socket, and finishes requests in flight for `grace` at most. True if no
-    /// connection was cut off.
+    /// Closes the socket, and waits up to `grace` for requests in flight to finish. Returns true if
+    /// no connection was cut off.
     pub(in crate::service) async fn close(mut self, grace: Duration) -> bool {
         self.closing.cancel();
         drop(self.socket);
@@ -133,7 +135,7 @@ pub(in crate::service) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 ///
 /// # Errors
 ///
-/// Files that cannot be read, or that do not belong together.
+/// Fails if a file cannot be read, or if the key does not match the certificate.
 pub(in crate::service) fn load_acceptor(files: &TlsFiles) -> anyhow::Result<TlsAcceptor> {
     let path = &files.certificates;
     let certificates = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);

@@ -1,7 +1,8 @@
-//! The router behind the listener. It is exchanged once, when the instance is open.
+//! Chooses the router for each request. The startup router is swapped for the real one when the
+//! instance opens.
 //!
-//! The start takes as long as the migrations. Meanwhile probes are served, and other requests wait
-//! for the service.
+//! Startup lasts as long as the migrations do. In the meantime, probes get a response, and all
+//! other requests wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use super::access::{OverClientLimit, PROBE_PATHS};
 use super::layers;
 use crate::service::problem::{Code, Problem};
 
-/// The routers for the start and for the time after it.
+/// The router used during startup, and the one that replaces it.
 pub(in crate::service) struct Routes {
     starting: Router,
     started: Arc<SetOnce<Router>>,
@@ -42,13 +43,13 @@ impl Routes {
         self.started.get().unwrap_or(&self.starting).clone()
     }
 
-    /// Lets this router serve the requests that wait, and all later ones. Only the first call has
-    /// an effect.
+    /// Hands the waiting requests, and all later ones, to `router`. Only the first call has any
+    /// effect.
     pub(in crate::service) fn open(&self, router: Router) {
         let _ = self.started.set(router);
     }
 
-    /// Rejects the requests that wait, because the start has failed.
+    /// Rejects the waiting requests after startup has failed.
     pub(in crate::service) fn reject_waiting(&self) {
         self.open(not_ready_router());
     }
@@ -77,7 +78,7 @@ async fn respond_during_start(
     response
 }
 
-/// The routes of an instance that lives, but is not ready.
+/// Builds the router for an instance that is alive but not ready.
 fn not_ready_router() -> Router {
     let detail = "the instance is starting, and may be migrating the database";
     Router::new()

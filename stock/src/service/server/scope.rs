@@ -1,4 +1,4 @@
-//! What each scope of a token allows. Only `admin` may do what this file does not name.
+//! Defines what each token scope allows. Anything not listed here requires `admin`.
 
 use axum::extract::{MatchedPath, Request};
 use axum::http::Method;
@@ -7,14 +7,14 @@ use crate::service::problem::Code;
 use crate::service::problem::Problem;
 use crate::settings::Scope;
 
-/// The routes that `read` and `order` may get.
+/// The routes that `read` and `order` tokens may GET.
 const RECORD_READ_ROUTES: [&str; 3] = [
     "/v1/levels",
     "/v1/stocks",
     "/v1/stocks/{variant_id}/{warehouse_id}",
 ];
 
-/// The routes that `order` may get, too.
+/// The additional routes that `order` tokens may GET.
 const ORDER_READ_ROUTES: [&str; 4] = [
     "/v1/orders/{order_id}",
     "/v1/stocks/{variant_id}/{warehouse_id}/holds",

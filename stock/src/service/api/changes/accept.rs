@@ -3,8 +3,8 @@
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 
-/// Whether the client names the stream, and likes it better than JSON. If it names both alike, it
-/// gets JSON.
+/// Whether `Accept` lists `text/event-stream` and prefers it to JSON. If both are listed with the
+/// same weight, JSON wins.
 pub(super) fn prefers_stream(headers: &HeaderMap) -> bool {
     let Some(stream) = accept_weight(headers, "text/event-stream").filter(|stream| *stream > 0.0)
     else {
@@ -17,7 +17,8 @@ pub(super) fn prefers_stream(headers: &HeaderMap) -> bool {
     any.is_none_or(|any| stream >= any)
 }
 
-/// The weight that the client gives to this media range, if it names it.
+/// Returns the `q` value that `Accept` gives this media range, or `None` if the range is not
+/// listed.
 fn accept_weight(headers: &HeaderMap, media_range: &str) -> Option<f32> {
     let lines = headers.get_all(ACCEPT).iter();
     let lines = lines.filter_map(|line| line.to_str().ok());

@@ -1,4 +1,5 @@
-//! What the consumers of an instance share: reads of the feed's head, and of the newest changes.
+//! Lets all of an instance's feed consumers share database reads: of the feed's head, and of the
+//! latest changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,14 +12,14 @@ use crate::service::app::AppState;
 use crate::service::problem::{Code, Problem};
 use crate::store::feed::{ChangeCursor, Head};
 
-/// The pause between two reads of the head while consumers wait for changes.
+/// How often the head is read while consumers are waiting for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The latest read of the head.
+/// Caches the latest read of the feed's head for all consumers.
 #[derive(Debug, Default)]
 pub(super) struct Feed(Mutex<Option<Arc<HeadRead>>>);
 
-/// A response to a consumer.
+/// A page of changes for a consumer, with the cursor to continue from.
 #[derive(Debug)]
 pub(super) struct FeedResponse {
     pub(super) list: ChangeList,
@@ -33,17 +34,19 @@ impl FeedResponse {
     }
 }
 
-/// A read of the head.
+/// One read of the feed's head, with the times at which it started and finished.
 #[derive(Debug)]
 struct HeadRead {
     started_at: Instant,
     head: Head,
     finished_at: Instant,
-    /// The page that was asked for last. Waiting consumers have the same cursor, so they share it.
+    /// The most recently requested page. Waiting consumers all have the same cursor, so they share
+    /// it.
     page: Mutex<Arc<SharedPage>>,
 }
 
-/// The changes after a cursor, which the first consumer reads for all. `None` if some were pruned.
+/// The changes after one cursor. The first consumer reads them on behalf of all the others. The
+/// cell holds `None` if some of the changes were pruned.
 #[derive(Debug, Default)]
 struct SharedPage {
     after: ChangeCursor,
@@ -51,7 +54,7 @@ struct SharedPage {
 }
 
 impl Feed {
-    /// Returns only a cursor, after the changes that the log has now.
+    /// Returns an empty page whose cursor points at the current end of the log.
     pub(super) async fn latest_cursor(&self, app: &AppState) -> Result<Arc<FeedResponse>, Problem> {
         let arrived = Instant::now();
         let reading = self
@@ -60,8 +63,8 @@ impl Feed {
         Ok(FeedResponse::new(Vec::new(), reading.head.decided.clone()))
     }
 
-    /// Returns the changes after a cursor. Waits for a change until `wait` is over or the service
-    /// ends.
+    /// Returns the changes after `cursor`. If there are none, waits for one until `wait` has
+    /// elapsed or the service shuts down.
     pub(super) async fn next(
         &self,
         app: &AppState,

@@ -9,7 +9,7 @@ use crate::service::problem::Code;
 use crate::service::problem::{MEDIA_TYPE, Problem};
 use crate::service::server::access::PROBE_PATHS;
 
-/// Adds the possible errors of each request to its description.
+/// Adds to each operation the error responses that it can return.
 pub(in crate::service::api) fn add_error_responses(description: &mut OpenApi) {
     for (path, item) in &mut description.paths.paths {
         for operation in [&mut item.get, &mut item.put, &mut item.post]
@@ -69,7 +69,7 @@ fn problem_response(status: u16) -> OpenApiResponse {
     .build()
 }
 
-/// Every code with this status, and its meaning.
+/// Lists the error codes that have this status, each with its meaning.
 fn describe_codes(status: u16) -> String {
     Code::all()
         .into_iter()

@@ -1,4 +1,4 @@
-//! Reads the JSON body of a request, within the limits for its size and its time.
+//! Reads a request's JSON body, enforcing its size limit and timeout.
 
 use std::fmt::Display;
 
@@ -16,23 +16,26 @@ use crate::service::app::{App, WritePermit};
 use crate::service::memory::MemoryReservation;
 use crate::service::problem::{Code, Problem};
 
-/// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
+/// The `Content-Encoding` values that mean compression. Other values are ignored, because some
+/// clients put a charset in that header.
 const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
 
-/// The most bytes of an invalid body that is still compared with its URL.
+/// The largest invalid body, in bytes, that is parsed again to compare it with the URL's
+/// parameters.
 const MAX_INVALID_BODY_TO_REPARSE: usize = 16 << 10;
 
-/// Windows programs begin UTF-8 with these bytes.
+/// Windows programs put these bytes at the start of UTF-8 text.
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
-/// A JSON body that arrived in time, and the write permit of its request. The request takes the
-/// permit before its first byte is read, so slow bodies count as work.
+/// Extracts a JSON body together with the request's write permit. The permit is acquired before the
+/// first byte is read, so a slow upload counts against the write limit too.
 pub(in crate::service::api) struct Body<T>(
     pub(in crate::service::api) T,
     pub(in crate::service::api) WritePermit,
 );
 
-/// A type of body. Its lines count towards the memory for bodies.
+/// Reports how many lines a parsed body has, so that they count towards the memory limit for
+/// bodies.
 pub(in crate::service::api) trait LineCount {
     fn line_count(&self) -> usize {
         0
@@ -92,8 +95,8 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
     }
 }
 
-/// Copies the body into one buffer. To keep its parts would keep a buffer of the connection for
-/// each.
+/// Copies the body into a single buffer. Keeping the chunks instead would keep one of the
+/// connection's buffers alive for each of them.
 async fn read_body(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let too_large = || {
         let detail = format!("the body exceeds the limit of {limit} bytes");
@@ -123,7 +126,8 @@ async fn read_body(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     Ok(bytes)
 }
 
-/// Drops a byte order mark. Rejects other encodings that the first bytes reveal.
+/// Strips a UTF-8 byte order mark. Rejects the body if its first bytes show that it is gzip or
+/// UTF-16.
 fn check_utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
     match bytes {
         [0x1F, 0x8B, ..] => Err(compression_problem("gzip")),
@@ -144,7 +148,8 @@ fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
     serde_json::from_slice(text).map_err(|error| explain_parse_error::<T>(text, &error))
 }
 
-/// Parses an invalid body again, to name the path of its mistake. That is too slow for every body.
+/// Parses an invalid body again to find the path of the offending field. Tracking the path is too
+/// slow to do for every body.
 fn explain_parse_error<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Problem {
     let invalid_json = |error: &dyn Display| {
         let detail = format!("Failed to parse the request body as JSON: {error}");
@@ -167,15 +172,15 @@ fn explain_parse_error<T: DeserializeOwned>(text: &[u8], error: &serde_json::Err
     }
 }
 
-/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further
-/// check then.
+/// A cheap check for arrays that are not the value of a field. If every `[` follows a colon, as in
+/// most bodies, there are none and the full check can be skipped.
 fn may_have_unnamed_list(text: &[u8]) -> bool {
     let mut before_lists = text.rsplit(|byte| *byte == b'[').skip(1);
     before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
 }
 
-/// Rejects a list in place of the body or of one of its lines. serde would fill the fields in their
-/// order.
+/// Rejects an array sent in place of the body or one of its lines. serde would accept it, and
+/// assign the fields by position.
 fn reject_positional_fields(body: &Value) -> Result<(), Problem> {
     let rejected = |part: &str| {
         let detail = format!("{part} is a list; expected a JSON object with named fields");

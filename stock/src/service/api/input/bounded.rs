@@ -1,5 +1,5 @@
-//! Lists in bodies. A parsed item can need a hundred times the memory of its text, so each list has
-//! a limit.
+//! Limits the length of lists in request bodies, because a parsed element can take a hundred times
+//! as much memory as its text.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -8,15 +8,15 @@ use std::ops::Deref;
 use serde::de::{Error, IgnoredAny, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-/// An item of a list in a body.
+/// A type that can be an element of a [`BoundedList`].
 pub(in crate::service::api) trait ListElement {
-    /// The most items of a list.
+    /// The maximum number of elements in one list.
     const MAX_COUNT: usize;
-    /// What an error calls the items.
+    /// What error messages call the elements, such as "lines".
     const PLURAL_NAME: &str;
 }
 
-/// A list that is rejected while it is parsed if it has too many items.
+/// A list that fails to deserialize if it has too many elements.
 #[derive(Debug)]
 pub(in crate::service::api) struct BoundedList<T>(Vec<T>);
 

@@ -1,4 +1,4 @@
-//! The id of a request, which its body or the header `Idempotency-Key` gives.
+//! Takes the request id from the body or the `Idempotency-Key` header.
 
 use std::convert::Infallible;
 
@@ -28,7 +28,7 @@ pub(in crate::service::api) struct IdempotencyKey {
     idempotency_key: Option<String>,
 }
 
-/// The values of that header in a request.
+/// All the `Idempotency-Key` headers of a request.
 pub(in crate::service::api) struct IdempotencyHeaders(Vec<HeaderValue>);
 
 impl<S: Sync> FromRequestParts<S> for IdempotencyHeaders {
@@ -47,8 +47,8 @@ impl<S: Sync> FromRequestParts<S> for IdempotencyHeaders {
 }
 
 impl IdempotencyHeaders {
-    /// The request id, from the body or the header. It is required, because many clients retry a
-    /// request automatically after a 503, and would change the stock twice.
+    /// Returns the request id from the body or the header. An id is required because many clients
+    /// automatically retry after a 503, which would otherwise change the stock twice.
     pub(in crate::service::api) fn request_id(
         &self,
         body: Option<&str>,
@@ -67,8 +67,8 @@ impl IdempotencyHeaders {
     }
 }
 
-/// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft
-/// writes it.
+/// Whether the `Idempotency-Key` header matches `id`, either verbatim or quoted as in the IETF
+/// draft.
 fn header_matches_id(id: &str, header: &str) -> bool {
     let escaped = || id.replace('\\', "\\\\").replace('"', "\\\"");
     header == id || header == format!("\"{}\"", escaped())

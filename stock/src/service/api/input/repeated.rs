@@ -9,10 +9,10 @@ use url::form_urlencoded;
 
 use crate::service::problem::Problem;
 
-/// Most SKUs in a query.
+/// The maximum number of SKUs in one query string.
 pub(in crate::service::api) const MAX_SKUS: usize = 100;
 
-/// A parameter that may be repeated, and how many values a route takes.
+/// The name of a repeatable parameter, and how many values the route accepts for it.
 pub(in crate::service::api) type RepeatedParameter = (&'static str, RangeInclusive<usize>);
 
 /// Returns the values of each `repeated` parameter, and the other parameters.

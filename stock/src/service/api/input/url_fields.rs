@@ -1,4 +1,4 @@
-//! Rejects a value in the URL that was meant for the body, where alone it has an effect.
+//! Rejects query parameters that were meant for the body, since they have no effect in the URL.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,20 +9,22 @@ use url::form_urlencoded;
 use super::idempotency_key::IDEMPOTENCY_KEY_HEADER;
 use crate::service::problem::Problem;
 
-/// A type of body.
+/// Lists the fields of a body type that a client might put in the URL by mistake.
 pub(in crate::service::api) trait BodyOnlyFields {
-    /// The fields of the body and of its lines whose values in the URL must agree with the body.
+    /// Fields of the body or its lines. If one also appears in the URL, its values must match the
+    /// body's.
     ///
-    /// NOTE: a released list must not grow, because clients may send parameters with any other
-    /// name.
+    /// NOTE: never add to a list once it is released, because existing clients may be sending
+    /// parameters with any other name.
     const FIELDS: &[&str];
 }
 
-/// The values in a URL, by the field that they are named like.
+/// The query parameters that share a name with a body field, with their values.
 pub(super) struct UrlFields(BTreeMap<&'static str, BTreeSet<String>>);
 
 impl UrlFields {
-    /// Leaves out empty values, and a request id that the header `Idempotency-Key` has too.
+    /// Collects the parameters, skipping empty values and a `request_id` that matches the
+    /// `Idempotency-Key` header.
     pub(super) fn from_request<T: BodyOnlyFields>(request: &Request) -> Self {
         let query = request.uri().query().unwrap_or_default();
         let is_key = |id: &str| {
@@ -68,7 +70,7 @@ impl UrlFields {
     }
 }
 
-/// The values of a field in the body and in its lines, as a URL has them.
+/// Collects a field's values from the body and its lines, formatted as they would appear in a URL.
 fn field_values(body: &Value, name: &str) -> BTreeSet<String> {
     let fields = body.as_object().into_iter().flat_map(|body| body.values());
     let lines = fields.filter_map(Value::as_array).flatten();
@@ -86,7 +88,7 @@ fn to_url_text(value: &Value) -> String {
     }
 }
 
-/// Some languages write 3 as 3.0.
+/// Strips `.0` from a whole number, because some languages write 3 as 3.0.
 fn without_zero_fraction(text: &str) -> String {
     let is_number = |digits: &&str| digits.parse::<u64>().is_ok();
     let whole = text.strip_suffix(".0").filter(is_number);

@@ -1,4 +1,4 @@
-//! The bodies of requests for whole orders, and the calls of the inventory that they stand for.
+//! The request bodies of the order endpoints, and their conversion into inventory calls.
 
 use std::time::Duration;
 
@@ -16,8 +16,7 @@ use crate::service::api::lines::{convert_lines, record_name};
 use crate::service::api::numbers::{IdInput, Number, OrderIdInput};
 use crate::service::problem::Problem;
 
-/// Makes a type for the body of a request: the given fields, and those of every request for an
-/// order.
+/// Defines a request body with the given fields, plus those that all order requests share.
 ///
 /// OpenAPI lists the fields sorted by name, so their order here does not reach generated clients.
 macro_rules! order_body {
@@ -209,7 +208,8 @@ impl ListElement for Warehouse {
 pub(super) struct Lines<'a>(&'a [OrderLineInput]);
 
 impl<'a> Lines<'a> {
-    /// Eight `warehouse_ids` take as much memory as a line, and count as one more.
+    /// Counts the lines for the memory limit. Every eight `warehouse_ids` count as one more line,
+    /// because they take as much memory.
     fn count(self) -> usize {
         let lists = self.0.iter().filter_map(|line| line.warehouse_ids.as_ref());
         self.0.len() + lists.map(|ids| ids.len()).sum::<usize>() / 8
@@ -220,7 +220,7 @@ impl<'a> Lines<'a> {
         self.0.iter().map(|line| line.sku.as_deref())
     }
 
-    /// Adds the SKU of its line to an error.
+    /// Adds the failing line's SKU to an error.
     pub(super) fn add_sku_to(self, problem: Problem) -> Problem {
         match problem.line().and_then(|line| self.0.get(line - 1)) {
             Some(line) => line.add_sku_to(problem),
@@ -228,7 +228,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// `keep` counts for the lines that have none.
+    /// Validates and converts the lines. `keep` is the default for lines that do not set their own.
     fn validate(self, keep: Option<Quantity>) -> Result<Vec<Line>, Problem> {
         convert_lines(self.0, |line| line.line(keep))
     }
@@ -300,7 +300,7 @@ impl OrderExtension {
 }
 
 impl OrderLineInput {
-    /// `keep` counts unless the line has its own.
+    /// Validates and converts the line. `keep` applies unless the line sets its own.
     fn line(&self, keep: Option<Quantity>) -> Result<Line, Problem> {
         let line = self.build_line(self.record_name()?, keep);
         line.map_err(|problem| self.add_sku_to(problem))

@@ -1,4 +1,4 @@
-//! The JSON responses that only orders have.
+//! The JSON responses that are specific to orders.
 
 use serde::Serialize;
 use utoipa::ToSchema;

@@ -6,21 +6,21 @@ use axum::http::header::{
 };
 use axum::http::{HeaderMap, HeaderValue};
 
-/// The id of a request in logs. The client sends it, or the service makes one.
+/// Identifies a request in the log output. The service generates an id if the client sends none.
 const REQUEST_ID_HEADER: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The trace that a request belongs to, as in W3C Trace Context.
 const TRACEPARENT_HEADER: HeaderName = HeaderName::from_static("traceparent");
 
-/// JSON responses are no pages, so browsers must not load or run anything.
+/// JSON responses are not web pages, so browsers must not load or run anything for them.
 const DENY_ALL_CSP: &str =
     "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The page for trying requests sets its own styles, and contains its pictures.
+/// The API documentation page needs inline styles and embedded images.
 const DOCS_CSP: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
                     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Tells nginx to pass events on at once.
+/// Tells nginx to forward server-sent events immediately instead of buffering them.
 const NGINX_BUFFERING_HEADER: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 const RESOURCE_POLICY_HEADER: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
@@ -44,7 +44,8 @@ const fn default_headers(cache: &'static str, policy: &'static str) -> DefaultHe
     ]
 }
 
-/// The client's id, if the log can show it without escapes. Otherwise a new one.
+/// Returns the client's request id if it can be logged without escaping, and otherwise generates
+/// one.
 pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
     let is_usable = |id: &&HeaderValue| {
         (1..=128).contains(&id.len())
@@ -81,7 +82,7 @@ pub(super) fn trace_id(headers: &HeaderMap) -> Option<&str> {
     (has_valid_version && !is_zero(trace) && !is_zero(parent)).then_some(trace)
 }
 
-/// Adds the id of the request, and the headers that the response does not have.
+/// Adds the request id, and any default headers that the response has not already set.
 pub(super) fn add_standard_headers(headers: &mut HeaderMap, id: HeaderValue, is_docs: bool) {
     let defaults = if is_docs {
         &DOCS_HEADERS

@@ -9,10 +9,11 @@ use parking_lot::Mutex;
 
 use crate::metrics::Counted;
 
-/// The methods that metrics name. Clients may invent others.
+/// The methods that get their own label value. Clients can invent methods, so the rest count as
+/// `other`.
 const KNOWN_METHODS: [&str; 7] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"];
 
-/// Keeps the handles of the metrics, because the recorder needs long to find one by its labels.
+/// Caches the metric handles, because looking one up by its labels in the recorder is slow.
 #[derive(Debug)]
 pub(super) struct HttpMetrics {
     in_flight: Gauge,
@@ -42,7 +43,7 @@ impl HttpMetrics {
         }
     }
 
-    /// Counts a request for as long as the result lives.
+    /// Counts a request as in flight until the returned value is dropped.
     pub(super) fn track_in_flight(&self) -> Counted {
         Counted::new(self.in_flight.clone())
     }

@@ -1,5 +1,5 @@
-//! Keeps the body of a request while the handler reads it. Its rest must be read afterwards,
-//! because the next request on the connection begins there.
+//! Keeps a handle to the request body while the handler runs. Whatever the handler leaves unread
+//! must be drained afterwards, because the next request on the connection starts after it.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The body of a request that is being handled.
 pub(super) struct RequestBody {
     body: SharedBody,
-    /// The memory of the body counts until the response, because the parsed request lives as long.
+    /// Held until the response is ready, because the parsed request stays in memory until then.
     reservation: MemoryReservation,
 }
 
@@ -28,7 +28,8 @@ pub(super) struct RequestBody {
 struct SharedBody(Arc<Mutex<Body>>);
 
 impl RequestBody {
-    /// Takes the body of a request, and leaves a second handle to it there. `None` if it has none.
+    /// Takes the request's body, leaving a shared handle to it in its place. Returns `None` if the
+    /// request has no body.
     pub(super) fn take_from(request: &mut Request, memory: &BodyMemory) -> Option<Self> {
         if request.body().is_end_stream() {
             return None;
@@ -40,7 +41,7 @@ impl RequestBody {
         Some(Self { body, reservation })
     }
 
-    /// Reads what the handler has left. False if that does not arrive in time.
+    /// Reads and discards the rest of the body. Returns false if it does not arrive in time.
     pub(super) async fn drain(self) -> bool {
         let Self {
             mut body,

@@ -1,4 +1,4 @@
-//! Logs a warning for a change that takes long.
+//! Logs a warning when a change is slow.
 
 use std::time::{Duration, Instant};
 
@@ -12,14 +12,14 @@ use crate::domain::sku::Sku;
 use crate::engine::{Timeline, Waits};
 use crate::inventory::Inventory;
 
-/// Users name it in `RUST_LOG`, so it must not change.
+/// Users refer to this target in `RUST_LOG`, so it must not change.
 const LOG_TARGET: &str = "stock::slow";
 
-/// A change that takes this long is slow.
+/// A change that takes at least this long is logged as slow.
 const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_secs(2);
 
-/// The least time between two warnings. During an outage, thousands of requests are slow for the
-/// same reason.
+/// The minimum time between warnings. During an outage, thousands of requests are slow for the same
+/// reason.
 const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a warning waits for the SKU of its record.
@@ -31,7 +31,8 @@ pub(super) struct SlowRequestLog {
     limit: Mutex<WarningRateLimit>,
 }
 
-/// Times a request until it is dropped. So a request is also logged if its client gives up.
+/// Times a request, and logs it on drop if it was slow. Logging on drop also covers requests whose
+/// client gives up.
 pub(super) struct Stopwatch<'a> {
     pub(super) waits: Waits,
     log: &'a SlowRequestLog,
@@ -78,8 +79,8 @@ impl Drop for Stopwatch<'_> {
 }
 
 impl WarningRateLimit {
-    /// Returns how many warnings were left out since the last one. `None` if this one is left out
-    /// too.
+    /// Decides whether a warning may be logged now. If so, returns how many were suppressed since
+    /// the previous one.
     fn admit(&mut self, now: Instant) -> Option<u64> {
         if self.next_warning.is_some_and(|next| now < next) {
             self.left_out += 1;

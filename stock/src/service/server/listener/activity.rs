@@ -1,4 +1,4 @@
-//! The requests in flight on one connection, and how long it has had none.
+//! Tracks a connection's requests in flight, and how long it has been idle.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until};
 
-/// What happens on a connection.
+/// The request activity on one connection.
 #[derive(Debug)]
 pub(super) struct Activity(Mutex<ActivityState>);
 
@@ -21,11 +21,11 @@ struct ActivityState {
     requests: usize,
     /// How many of the requests are probes.
     probes: usize,
-    /// When the last response ended, or the connection began.
+    /// When the last response finished or, if there has been none, when the connection was opened.
     idle_since: Instant,
 }
 
-/// A request, from its head to the end of its response.
+/// Marks a request as in flight, from the arrival of its headers to the end of its response.
 #[derive(Debug)]
 pub(super) struct InFlight {
     activity: Arc<Activity>,
@@ -33,8 +33,8 @@ pub(super) struct InFlight {
     _slot: Option<OwnedSemaphorePermit>,
 }
 
-/// The body of a response. Its request is in flight until the body is dropped, so a stream of
-/// events is not idle.
+/// A response body that keeps its request in flight until it is dropped, so that an event stream
+/// does not count as idle.
 #[derive(Debug)]
 pub(super) struct ResponseBody {
     body: Body,
@@ -51,7 +51,8 @@ impl Activity {
         })))
     }
 
-    /// Counts a request. It keeps its slot, if it has one of its own.
+    /// Marks a request as in flight. If the request has a slot of its own, the returned value holds
+    /// it.
     pub(super) fn start_request(
         self: &Arc<Self>,
         is_probe: bool,
@@ -80,8 +81,8 @@ impl Activity {
         self.0.lock().probes > 0
     }
 
-    /// Returns when the connection has had no request for this long, counted from the call at the
-    /// earliest.
+    /// Waits until the connection has been idle for `time`. Idle time before this call does not
+    /// count.
     pub(super) async fn wait_until_idle(&self, time: Duration) {
         let mut until = Instant::now() + time;
         loop {

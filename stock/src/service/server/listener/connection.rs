@@ -1,4 +1,4 @@
-//! Serves one connection, within the limits for its time and its memory.
+//! Serves one connection, enforcing its timeouts and memory limits.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -27,22 +27,22 @@ use crate::metrics::Counted;
 use crate::service::server::access::{OverClientLimit, PROBE_PATHS};
 use crate::service::server::routes::Routes;
 
-/// How long a handshake and the head of the first request may take.
+/// How long a client has to complete the handshake and send the headers of its first request.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long an idle client has to confirm that its connection is closed.
+/// How long to wait for an idle client to acknowledge that its connection is closing.
 const IDLE_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often the service checks that HTTP/2 clients are still there.
 const HTTP2_PING_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The most bytes of a head. It has room for a list of 1,000 ids in the URL.
+/// The maximum size of the request line and headers. It leaves room for 1,000 ids in the URL.
 const MAX_HEADER_BYTES: u16 = 32 * 1024;
 
-/// The most bytes of bodies that an HTTP/2 client may send before the service reads them.
+/// How many bytes of body data an HTTP/2 client may send before the service has read them.
 const HTTP2_WINDOW_BYTES: u32 = 65_535;
 
-/// The most requests in flight on one HTTP/2 connection.
+/// The maximum number of concurrent requests on one HTTP/2 connection.
 const MAX_HTTP2_STREAMS: u32 = 32;
 
 /// An accepted connection.
@@ -52,12 +52,13 @@ pub(super) struct Connection {
     pub(super) slots: Arc<ConnectionSlots>,
     pub(super) slot: Slot,
     pub(super) activity: Arc<Activity>,
-    /// Cancelled to close the connection after its requests in flight.
+    /// Cancel this to close the connection once its requests in flight have finished.
     pub(super) closing: CancellationToken,
 }
 
 impl Connection {
-    /// Serves the connection to its end. Closes it if the first request does not come in time.
+    /// Serves the connection until it closes. Closes it early if the first request does not arrive
+    /// in time.
     pub(super) async fn serve(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
         let _open = Counted::new(gauge!("stock_http_connections"));
         // Turn off Nagle's algorithm, because responses are small and the client waits for each.
@@ -131,8 +132,8 @@ impl Connection {
         builder
     }
 
-    /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a slot of
-    /// its own, because it needs as much memory as a connection.
+    /// Passes a request to the router. On HTTP/2, each additional concurrent request takes a slot
+    /// of its own, because it needs as much memory as a connection.
     fn respond(
         &self,
         mut request: Request<Incoming>,
@@ -155,7 +156,7 @@ impl Connection {
     }
 }
 
-/// After an error, the client has usually disconnected.
+/// Logs at debug level only, because an error usually just means that the client disconnected.
 fn log_connection_error(result: Result<(), impl Into<Box<dyn Error + Send + Sync>>>) {
     if let Err(error) = result {
         tracing::debug!(error = %chain(&*error.into()), "a connection ended early");

@@ -5,17 +5,18 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::slots::SPARE_SLOTS;
 use crate::settings::Settings;
 
-/// The files for the runtime, SQLite, the shared Redis and the lookup of names.
+/// File descriptors set aside for the runtime, SQLite, the shared Redis and DNS lookups.
 const RESERVED_OPEN_FILES: usize = 128;
 
-/// The files for each lock node: locks, checks, and new connections beside broken ones.
+/// File descriptors set aside for each lock node: for locks, for health checks, and for new
+/// connections opened while broken ones still exist.
 const OPEN_FILES_PER_NODE: usize = 4;
 
-/// So many clients are admitted under any limit.
+/// At least this many clients are admitted, however low the open file limit is.
 const MIN_CLIENTS: usize = 16;
 
-/// Raises the limit of open files if it is too low. Returns how many clients fit, and warns if
-/// these are fewer than `STOCK_CLIENTS`.
+/// Raises the open file limit if it is too low. Returns how many clients fit within the limit, and
+/// warns if that is fewer than `STOCK_CLIENTS`.
 pub(in crate::service) fn fit_clients_to_file_limit(settings: &Settings) -> usize {
     let nodes = settings.nodes().map_or(0, |nodes| nodes.len());
     let reserved = RESERVED_OPEN_FILES
@@ -37,7 +38,7 @@ pub(in crate::service) fn fit_clients_to_file_limit(settings: &Settings) -> usiz
     clients.min(settings.clients)
 }
 
-/// Returns the limit that applies afterwards.
+/// Tries to raise the soft limit if it is below `needed`, and returns the limit now in effect.
 fn raise_open_file_limit(needed: u64) -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let current = current.unwrap_or(u64::MAX);

@@ -1,8 +1,8 @@
-//! The slots for connections: `STOCK_CLIENTS` for clients, and spare ones that keep room for
-//! probes.
+//! Limits the number of connections: there are `STOCK_CLIENTS` regular slots, plus spare ones that
+//! leave room for probes.
 //!
-//! Probes wait in the same queue of the listener as clients. So the listener never stops accepting,
-//! and connections beyond `STOCK_CLIENTS` get the spare slots.
+//! Probes share the listener's accept queue with clients, so the listener must never stop
+//! accepting. Instead, connections beyond `STOCK_CLIENTS` get a spare slot.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::activity::Activity;
 
-/// How many connections there may be beyond `STOCK_CLIENTS`. They only serve probes, and reject
+/// How many connections are allowed beyond `STOCK_CLIENTS`. They serve only probes, and reject all
 /// other requests.
 pub(super) const SPARE_SLOTS: usize = 128;
 
-/// How long a spare connection has to send a probe, before it may be closed for a newer one.
+/// How long a spare connection has to send a probe before it can be evicted for a newer one.
 const SPARE_GRACE_PERIOD: Duration = Duration::from_millis(50);
 
-/// All slots.
+/// The pools of regular and spare connection slots.
 #[derive(Debug)]
 pub(super) struct ConnectionSlots {
     regular: Arc<Semaphore>,
@@ -27,7 +27,7 @@ pub(super) struct ConnectionSlots {
     slot_needed: Notify,
 }
 
-/// A slot. It is free again when this value is dropped.
+/// One connection's slot, which is freed when this value is dropped.
 #[derive(Debug)]
 pub(super) struct Slot {
     _permit: Option<OwnedSemaphorePermit>,
@@ -43,8 +43,8 @@ impl ConnectionSlots {
         }
     }
 
-    /// Takes a slot for a new connection. If there is none, a spare connection must go. Otherwise
-    /// silent clients would keep probes waiting in the queue of the listener.
+    /// Takes a slot for a new connection, evicting a spare connection if none is free. Without
+    /// eviction, clients that send nothing would leave probes stuck in the accept queue.
     pub(super) async fn take(&self) -> Slot {
         if self.regular.available_permits() + self.spare.available_permits() == 0 {
             self.slot_needed.notify_one();
@@ -67,7 +67,7 @@ impl ConnectionSlots {
         self.regular.clone().try_acquire_owned().ok()
     }
 
-    /// Returns when a spare connection must give its slot to a newer one.
+    /// Waits until this spare connection has to give up its slot to a newer one.
     pub(super) async fn wait_until_evicted(&self, activity: &Activity) {
         loop {
             tokio::time::sleep(SPARE_GRACE_PERIOD).await;

@@ -34,6 +34,7 @@ pub use self::control_room::Requests;
 use self::control_room::ControlRoom;
 use self::server::layers::{self, MiddlewareState};
 use self::server::listener::{self, Listener};
+use self::server::tls;
 use crate::forwarding::Forwarding;
 use crate::forwarding::advertise::Advertised;
 use crate::instance::{Instance, Mode};
@@ -91,7 +92,7 @@ impl BoundListener {
             .base
             .tls()?
             .as_ref()
-            .map(listener::load_acceptor)
+            .map(tls::load_acceptor)
             .transpose()?;
         let wanted = settings.base.bind;
         let context =

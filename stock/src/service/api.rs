@@ -12,7 +12,6 @@ mod input;
 mod levels;
 mod lines;
 mod numbers;
-mod operation;
 mod operations;
 mod orders;
 mod response;
@@ -24,25 +23,25 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::MatchedPath;
-use utoipa::openapi::OpenApi;
+use utoipa::openapi::{OpenApi, PathItem};
 use utoipa_axum::router::OpenApiRouter;
 
 use super::app::App;
-use super::{pages, problem};
+use super::pages;
+use super::problem::{Code, Problem};
 use crate::instance::Mode;
 
 /// Builds the router for the API and the pages, with fallbacks for unknown paths and methods.
 pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
     let general = description::base_document(needs_token);
     let (router, mut description) = documented_routes(general, mode).split_for_parts();
-    description::problems::add_error_responses(&mut description);
+    description::add_error_responses(&mut description);
     let paths = Arc::new(description.paths.clone());
-    let reject = async move |route: MatchedPath| {
-        problem::method_not_allowed(paths.get_path_item(route.as_str()))
-    };
+    let reject =
+        async move |route: MatchedPath| method_not_allowed(paths.get_path_item(route.as_str()));
     router
         .merge(pages::router(description::to_json(&description)))
-        .fallback(problem::unknown_path)
+        .fallback(unknown_path)
         .method_not_allowed_fallback(reject)
 }
 
@@ -54,6 +53,31 @@ fn documented_routes(general: OpenApi, mode: Mode) -> OpenApiRouter<App> {
         .merge(orders::router())
         .merge(room::router(mode))
         .merge(health::router())
+}
+
+/// Builds the response to an unsupported method. A path that is missing from OpenAPI is a web page,
+/// and so allows only GET.
+fn method_not_allowed(path: Option<&PathItem>) -> Problem {
+    let methods = path
+        .into_iter()
+        .flat_map(|path| [("GET", &path.get), ("PUT", &path.put), ("POST", &path.post)]);
+    let allowed: Vec<_> = methods
+        .filter_map(|(name, operation)| operation.as_ref().and(Some(name)))
+        .collect();
+    let allowed = if allowed.is_empty() {
+        "GET".to_owned()
+    } else {
+        allowed.join(" or ")
+    };
+    Problem::new(
+        Code::METHOD_NOT_ALLOWED,
+        format!("the path does not support this method; use {allowed}"),
+    )
+}
+
+/// The response for an unknown path.
+async fn unknown_path() -> Problem {
+    Problem::new(Code::NOT_FOUND, "no such path; /docs lists all paths")
 }
 
 #[cfg(test)]

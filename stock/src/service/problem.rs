@@ -2,9 +2,8 @@
 //! into statuses.
 
 mod code;
-mod detail;
-mod totals;
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
@@ -12,11 +11,8 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa::openapi::PathItem;
 
 pub(super) use self::code::Code;
-use self::detail::shorten_detail;
-use self::totals::Totals;
 use super::record::Record;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, StockKey};
@@ -24,11 +20,17 @@ use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::sku::Sku;
 use crate::domain::unit_of_work::Rejection;
 use crate::error_chain::chain;
-use crate::inventory::{Error, ErrorKind};
+use crate::inventory::{Error, ErrorKind, OrderTotals};
 use crate::repository::error::RepositoryError;
 
 /// The media type of problems.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
+
+/// The maximum length of one word in a `detail`. Any valid value fits, including its quotes.
+const MAX_WORD_CHARS: usize = 140;
+
+/// The maximum length of a whole `detail`.
+const MAX_DETAIL_CHARS: usize = 700;
 
 /// An error response.
 #[derive(Debug)]
@@ -86,6 +88,43 @@ pub(super) struct ProblemBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     order: Option<Totals>,
+}
+
+/// What happened to all of an order's units. The five totals are null if an older release has
+/// changed one of its holds.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = OrderTotals)]
+struct Totals {
+    /// Units that are ordered but not yet paid for.
+    locked: u64,
+    /// Units that are paid for but not yet shipped.
+    reserved: u64,
+    /// The total number of units shipped with `deduct`.
+    shipped: Option<u64>,
+    /// The total number of units that were unlocked, cancelled before payment, or removed from the
+    /// cart.
+    cancelled: Option<u64>,
+    /// The total number of units that were released, or cancelled after payment.
+    refunded: Option<u64>,
+    /// The total number of units that expired, including any that were locked again.
+    #[schema(example = 0)]
+    expired: Option<u64>,
+    /// The total number of units restocked with `return`.
+    returned: Option<u64>,
+}
+
+impl From<OrderTotals> for Totals {
+    fn from(totals: OrderTotals) -> Self {
+        Self {
+            locked: totals.locked,
+            reserved: totals.reserved,
+            shipped: totals.shipped,
+            cancelled: totals.cancelled,
+            refunded: totals.refunded,
+            expired: totals.expired,
+            returned: totals.returned,
+        }
+    }
 }
 
 impl Problem {
@@ -302,29 +341,23 @@ pub(super) fn errors_to_problems(response: Response) -> Response {
     Problem::new(code, "the service cannot handle this request").into_response()
 }
 
-/// Builds the response to an unsupported method. A path that is missing from OpenAPI is a web page,
-/// and so allows only GET.
-pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
-    let methods = path
-        .into_iter()
-        .flat_map(|path| [("GET", &path.get), ("PUT", &path.put), ("POST", &path.post)]);
-    let allowed: Vec<_> = methods
-        .filter_map(|(name, operation)| operation.as_ref().and(Some(name)))
+/// Limits the length of a `detail`, since it can quote arbitrary input from the client.
+fn shorten_detail(detail: &str) -> String {
+    let words = detail.split(' ');
+    let words: Vec<_> = words
+        .map(|word| elide_middle(word, MAX_WORD_CHARS))
         .collect();
-    let allowed = if allowed.is_empty() {
-        "GET".to_owned()
-    } else {
-        allowed.join(" or ")
-    };
-    Problem::new(
-        Code::METHOD_NOT_ALLOWED,
-        format!("the path does not support this method; use {allowed}"),
-    )
+    elide_middle(&words.join(" "), MAX_DETAIL_CHARS).into_owned()
 }
 
-/// The response for an unknown path.
-pub(super) async fn unknown_path() -> Problem {
-    Problem::new(Code::NOT_FOUND, "no such path; /docs lists all paths")
+/// Cuts the middle out of a long text. Both ends matter: the start says what is wrong, and the end
+/// says what is allowed.
+fn elide_middle(text: &str, most: usize) -> Cow<'_, str> {
+    let mut starts = text.char_indices().map(|(start, _)| start);
+    match (starts.nth(most / 2), starts.nth_back(most / 2 - 1)) {
+        (Some(from), Some(to)) => format!("{}…{}", &text[..from], &text[to..]).into(),
+        _ => text.into(),
+    }
 }
 
 #[cfg(test)]

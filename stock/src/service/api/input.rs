@@ -4,24 +4,32 @@
 mod body;
 mod bounded;
 mod idempotency_key;
-mod repeated;
 mod url_fields;
 
+use std::ops::RangeInclusive;
+
 use axum::extract::{FromRequestParts, Path, Query};
+use axum::http::Uri;
 use axum::http::request::Parts;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
+use url::form_urlencoded;
 use utoipa::IntoParams;
 
 pub(super) use self::body::{Body, LineCount};
 pub(super) use self::bounded::{BoundedList, ListElement};
 pub(super) use self::idempotency_key::{IdempotencyHeaders, IdempotencyKey};
-pub(super) use self::repeated::{MAX_SKUS, parse_query_with_lists};
 pub(super) use self::url_fields::BodyOnlyFields;
 use crate::domain::operation::{Id, StockKey};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::store::{MAX_PAGE, PageSize};
+
+/// The maximum number of SKUs in one query string.
+pub(super) const MAX_SKUS: usize = 100;
+
+/// The name of a repeatable parameter, and how many values the route accepts for it.
+pub(super) type RepeatedParameter = (&'static str, RangeInclusive<usize>);
 
 /// Like axum's `Path` extractor, but rejects invalid parameters with a [`Problem`].
 pub(super) struct PathParams<T>(pub(super) T);
@@ -140,6 +148,36 @@ pub(super) fn parse_id(text: &str) -> Result<Id, String> {
         .filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
     let id = number.and_then(|number| Id::new(number).ok());
     id.ok_or_else(|| format!("expected whole numbers from 0 to {}", Id::MAX))
+}
+
+/// Returns the values of each `repeated` parameter, and the other parameters.
+///
+/// An unknown parameter is reported first, because it may be the misspelt name of a missing one.
+pub(super) fn parse_query_with_lists<T: DeserializeOwned, const N: usize>(
+    uri: &Uri,
+    repeated: &[RepeatedParameter; N],
+) -> Result<([Vec<String>; N], T), Problem> {
+    let mut lists = [const { Vec::new() }; N];
+    let mut others = form_urlencoded::Serializer::new(String::new());
+    for (name, value) in form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()) {
+        if let Some(list) = repeated.iter().position(|(known, _)| *known == name) {
+            lists[list].push(value.into_owned());
+        } else {
+            others.append_pair(&name, &value);
+        }
+    }
+    let others = Uri::try_from(format!("/?{}", others.finish()));
+    let others = others.map_err(|error| Problem::invalid(error.to_string()))?;
+    let query = Query::try_from_uri(&others);
+    let Query(query) = query.map_err(|error| Problem::invalid(error.body_text()))?;
+    for ((name, allowed), values) in repeated.iter().zip(&lists) {
+        if !allowed.contains(&values.len()) {
+            let (count, most) = (values.len(), allowed.end());
+            let detail = format!("{name}: {count} values; expected 1 to {most}");
+            return Err(Problem::invalid(detail));
+        }
+    }
+    Ok((lists, query))
 }
 
 #[cfg(test)]

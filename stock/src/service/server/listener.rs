@@ -2,7 +2,6 @@
 
 mod activity;
 mod connection;
-mod open_files;
 mod slots;
 
 use std::convert::Infallible;
@@ -11,9 +10,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
@@ -21,11 +17,11 @@ use tokio_util::sync::CancellationToken;
 
 use self::activity::Activity;
 use self::connection::Connection;
-pub(in crate::service) use self::open_files::fit_clients_to_file_limit;
 use self::slots::ConnectionSlots;
+pub(in crate::service) use self::slots::fit_clients_to_file_limit;
 use super::routes::Routes;
 use crate::error_chain::chain;
-use crate::settings::{Settings, TlsFiles};
+use crate::settings::Settings;
 
 /// How many connections may wait to be accepted. If the queue is full, a client is delayed by a
 /// second.
@@ -129,36 +125,4 @@ pub(in crate::service) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(LISTEN_BACKLOG)
-}
-
-/// Reads the certificate and the key for TLS.
-///
-/// # Errors
-///
-/// Fails if a file cannot be read, or if the key does not match the certificate.
-pub(in crate::service) fn load_acceptor(files: &TlsFiles) -> anyhow::Result<TlsAcceptor> {
-    let path = &files.certificates;
-    let certificates = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
-    let certificates: Vec<_> = certificates.with_context(|| path.display().to_string())?;
-    anyhow::ensure!(
-        !certificates.is_empty(),
-        "{}: the file contains no certificate",
-        path.display()
-    );
-    let key = PrivateKeyDer::from_pem_file(&files.key)
-        .with_context(|| files.key.display().to_string())?;
-    #[allow(
-        deprecated,
-        reason = "ring lacks post-quantum key exchange, but builds quickly"
-    )]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?;
-    let config = config
-        .with_no_client_auth()
-        .with_single_cert(certificates, key);
-    let mut config =
-        config.with_context(|| format!("{} and {}", path.display(), files.key.display()))?;
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(TlsAcceptor::from(Arc::new(config)))
 }

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-/// Formats an error and its causes, such as `the database refused the statement: INSERT command
+/// Formats an error and its causes, such as `the database rejected the statement: INSERT command
 /// denied`.
 ///
 /// Log every error as `error = %chain(&error)`. The JSON log would drop the causes of a `&dyn

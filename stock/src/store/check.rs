@@ -61,7 +61,7 @@ async fn check_in_passes(
     report: impl FnMut(Event) -> anyhow::Result<()>,
 ) -> anyhow::Result<Summary> {
     let schema = store.schema_version().await?;
-    ensure!(schema > 0, "it has no tables of stock");
+    ensure!(schema > 0, "the database has no tables of stock");
     let snapshot = match Snapshot::open(store, schema).await {
         // Report a missing table without the usual advice to migrate, because a migration does not
         // bring a lost table back.

@@ -9,15 +9,15 @@ use super::error::StoreError;
 pub(crate) enum Cause {
     #[error("another writer has changed a row since it was read")]
     RowChanged,
-    #[error("a row is missing that was there a moment ago")]
+    #[error("a row that existed a moment ago is missing")]
     RowMissing,
-    #[error("other writers keep the rows of the request locked")]
+    #[error("other writers are holding locks on the request's rows")]
     RowsLocked,
-    #[error("the request has waited too long for its lease or its rows")]
+    #[error("the request timed out waiting for its lease or its row locks")]
     NotBegunInTime,
     #[error("another writer has created one of the records or SKUs, or has taken one of the ids")]
     CreatedMeanwhile,
-    #[error("a lease has ended before the commit")]
+    #[error("a lease ended before the commit")]
     LeaseLost,
     #[error("the connection broke during the commit, and the transaction was rolled back")]
     CommitLost,

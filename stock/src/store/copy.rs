@@ -53,7 +53,8 @@ pub(crate) async fn copy(
     }
     target.begin(&tables).await?;
     let copied = fill(&tables, source, &target, report).await;
-    let rows = copied.context("the copy is unfinished, and cannot be served")?;
+    let rows =
+        copied.context("the copy did not finish, so no instance will start on the target")?;
     target.finish().await?;
     Ok(rows)
 }

@@ -26,17 +26,17 @@ pub enum StoreError {
     ReadOnly(#[source] Arc<Driver>),
     /// A conflict with another transaction, or a statement took too long. Rolled back; try again.
     /// The source says which conflict it was.
-    #[error("a conflict with another transaction")]
+    #[error("the transaction conflicted with another one")]
     Conflict(#[source] Option<Arc<Driver>>),
     /// Another transaction has applied a request with this id. Rolled back; search the log.
-    #[error("another transaction has carried out one of the requests")]
+    #[error("another transaction has already applied one of the requests")]
     DuplicateRequest(#[source] Arc<Driver>),
     /// The response to COMMIT was lost. The change may have been made. Retry the request: it is
     /// applied only once.
-    #[error("the answer to the commit was lost, so the outcome is unknown; repeat the request")]
+    #[error("the response to the commit was lost, so the outcome is unknown; retry the request")]
     Unknown(#[source] Box<StoreError>),
     /// The server is too old.
-    #[error("the database server is too old: {found} instead of {needed}")]
+    #[error("the database server is too old: it is version {found}; use {needed}")]
     TooOld {
         /// Its version.
         found: String,
@@ -73,7 +73,7 @@ pub enum StoreError {
         reason: String,
     },
     /// Any other error. A retry would fail again.
-    #[error("the database refused the statement")]
+    #[error("the database rejected the statement")]
     Other(#[source] Arc<Driver>),
     /// The server speaks the protocol of MySQL, but is another product.
     #[error("the database server {found} is not supported; use {needed}")]

@@ -185,8 +185,9 @@ fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
         tracing::warn!(
             entry = entry.id,
             created_at = %humantime::format_rfc3339_seconds(created_at),
-            "pruning stops at a log entry that is dated in the future; check the database's clock. Once the log has \
-             a newer entry with the right date, correct `created_at` in `product_stock_logs`"
+            "pruning stopped at a log entry that is dated in the future; check the database's \
+             clock. Once the log has a newer entry with the right date, correct `created_at` in \
+             `product_stock_logs`"
         );
     }
 }

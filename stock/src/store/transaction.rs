@@ -43,7 +43,7 @@ impl Transaction {
         // Only log a failure, because the connection is then closed, which also rolls the
         // transaction back.
         if let Err(error) = self.session.rollback().await {
-            tracing::debug!(error = %chain(&error), "rollback");
+            tracing::debug!(error = %chain(&error), "failed to roll back a transaction; closing its connection instead");
         }
     }
 

@@ -110,7 +110,8 @@ impl Watch {
         let version: i64 = version.fetch_one(&mut self.connection).await?;
         ensure!(
             version == self.first_version,
-            "the source has changed meanwhile; stop all instances on it, and run `stock copy` again"
+            "the source has changed since the copy started; stop all instances that use it, and \
+             run `stock copy` again"
         );
         Ok(())
     }
@@ -141,7 +142,7 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
         // The check for other users of the file could not run. Only warn, because the check needs
         // write permission on the file, and copying a read-only file must work.
         Err(error) => {
-            tracing::warn!(error = %chain(&error), "cannot tell whether an instance still serves the source");
+            tracing::warn!(error = %chain(&error), "cannot check whether an instance is still using the source");
         }
     }
     Ok(())
@@ -152,7 +153,8 @@ async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Res
     let found: u64 = match found.map_err(StoreError::from) {
         Err(StoreError::MissingTable(_)) => {
             bail!(
-                "the source has no tables of stock; a plain copy of a database in use can be empty"
+                "the source has no tables of stock; a file that was copied while the database \
+                 was in use can be empty"
             )
         }
         found => found?,
@@ -160,7 +162,7 @@ async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Res
     let known = migrations::SQLITE.iter().count() as u64;
     ensure!(
         found >= known,
-        "the source has the tables of an older version; first run `stock migrate --database-url sqlite:{}`",
+        "the source's tables are from an older version; first run `stock migrate --database-url sqlite:{}`",
         file.display()
     );
     ensure!(

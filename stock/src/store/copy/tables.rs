@@ -144,7 +144,7 @@ impl Column {
             "INTEGER" => Kind::Number,
             "TEXT" if name.ends_with("_at") => Kind::Time,
             "TEXT" => Kind::Text,
-            _ => bail!("the column {name} is {declared}; expected INTEGER or TEXT"),
+            _ => bail!("the column {name} has type {declared}; expected INTEGER or TEXT"),
         };
         Ok(Self { name, kind, is_key })
     }

@@ -117,7 +117,7 @@ impl<'a> Target<'a> {
         let marks = transaction.find(lock, |_| Ok(())).await?;
         ensure!(
             !marks.is_empty(),
-            "another `stock copy` has taken the target over"
+            "another `stock copy` has taken over the target"
         );
         // Send one statement at a time. Encoding all of them first can take so long that the server
         // ends the silent session.

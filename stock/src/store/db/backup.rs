@@ -53,7 +53,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
     let records = check(&copy).await?;
     if database.exists() {
         inherit_access(&copy, &database)
-            .context("cannot give the file the owner and mode of the database")?;
+            .context("cannot give the restored file the database's owner and permissions")?;
         close_log(&database).await?;
     } else if let Some(folder) = database.parent() {
         // There is no old database whose owner the restored file could inherit, so use the folder's
@@ -61,7 +61,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
         // Ignore a failure, which is expected for other users: only root may change an owner.
         let _ = inherit_owner(&copy, folder);
     }
-    let replaced = set_aside(&database).context("cannot keep the replaced database")?;
+    let replaced = set_aside(&database).context("cannot set aside the existing database")?;
     copy.persist(&database)?;
     sync_folder(&database)?;
     Ok(Restored { records, replaced })
@@ -70,7 +70,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
 /// A copy of one moment of `source`, in the folder of `target`.
 async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
     ensure!(source.is_file(), "there is no file {}", source.display());
-    let folder = target.parent().context("the path names no file")?;
+    let folder = target.parent().context("the path has no file name")?;
     let copy = NamedTempFile::with_prefix_in(".stock-copy-", folder)
         .with_context(|| format!("cannot write in {}", folder.display()))?;
     let name = copy.path().to_str().context("the path is not UTF-8")?;
@@ -94,12 +94,15 @@ async fn check(copy: &Path) -> anyhow::Result<i64> {
 async fn count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64> {
     let verdict = sqlx::query_scalar("PRAGMA integrity_check(1)");
     let verdict: String = verdict.fetch_one(&mut *connection).await?;
-    ensure!(verdict == "ok", "it is damaged: {verdict}");
+    ensure!(verdict == "ok", "the file is damaged: {verdict}");
     let count = "SELECT COUNT(*) FROM product_stocks WHERE EXISTS (SELECT 1 FROM _sqlx_migrations)";
     let count = sqlx::query_scalar(count).fetch_one(connection).await;
     match count.map_err(StoreError::from) {
         Err(StoreError::MissingTable(_)) => {
-            bail!("it has no tables of stock; a plain copy of a database in use can be empty")
+            bail!(
+                "the file has no tables of stock; a file that was copied while the database was \
+                 in use can be empty"
+            )
         }
         count => Ok(count?),
     }

@@ -17,7 +17,7 @@ pub(super) async fn within<T>(
         Ok(response) => response,
         Err(_) => Err(io::Error::new(
             io::ErrorKind::TimedOut,
-            format!("no answer within {limit:?}"),
+            format!("no response within {limit:?}"),
         )
         .into()),
     }

@@ -205,7 +205,7 @@ fn is_end_of_hosts(text: &str) -> bool {
 
 /// Parses one host of a list.
 fn host_and_port(text: &str) -> Result<(String, u16), String> {
-    let wrong = || "each host of a list must be NAME or NAME:PORT, with commas between".to_owned();
+    let wrong = || "each host in a list must be NAME or NAME:PORT, separated by commas".to_owned();
     let url = Url::parse(&format!("mysql://{text}")).map_err(|_| wrong())?;
     let host = url.host_str().filter(|host| !host.is_empty());
     Ok((

@@ -100,8 +100,8 @@ impl Store {
             // alarm.
             self.skip_numbers(Some(seen.number)).await?;
             tracing::error!(
-                "the database has gone back in time, and has lost changes: the caches are cleared, and consumers of the \
-                 change feed must start again"
+                "the database has gone back in time and lost changes; clearing the caches. \
+                 Consumers of the change feed must start again with a new cursor"
             );
             self.setbacks.report();
             *seen = Seen::default();

@@ -10,9 +10,9 @@ use self::pair::{Pair, Product, Replication};
 use crate::support::cluster::{self, ELECTION, run};
 use crate::support::program::Service;
 
-const REPLICATES: &str = "it still replicates";
+const REPLICATES: &str = "this host is still replicating";
 const MAY_REPLICATE: &str = "needs SELECT on performance_schema.replication_applier_status";
-const LACKS_CHANGES: &str = "were not found there";
+const LACKS_CHANGES: &str = "were not found on this host";
 
 /// A running instance, and how far the test has read its log.
 struct Instance {
@@ -271,7 +271,7 @@ mod containers {
         undecided.until_logged("both take writes").await;
 
         primary.server.kill().await.unwrap();
-        instance.until_logged("it came up writable").await;
+        instance.until_logged("this host came up writable").await;
         assert_eq!(instance.try_to_sell("stale").await, 503);
     }
 

@@ -103,7 +103,9 @@ async fn once_the_outdated_host_is_stopped_the_first_advice_gets_the_sale_going(
     }
     let service = serve(&[&outdated, &primary]).await;
     outdated.kill().await.unwrap();
-    let warning = service.logged("were not found there", PATIENCE).await;
+    let warning = service
+        .logged("were not found on this host", PATIENCE)
+        .await;
     let warning = warning.unwrap();
     let place = |advice| warning.find(advice).expect(advice);
     assert!(

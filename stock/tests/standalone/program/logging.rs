@@ -42,7 +42,7 @@ async fn a_failed_request_is_logged_with_its_cause_in_json_and_in_text() {
         let order = client.change(1, "lock", json!({"quantity": 1})).await;
         order.is_problem(500, "store_error");
         let line = line_of_failure(&service).await;
-        let (_, causes) = line.split_once("refused the statement: ").expect(&line);
+        let (_, causes) = line.split_once("rejected the statement: ").expect(&line);
         assert_eq!(causes.matches("the log is closed").count(), 1, "{line}");
     }
 }

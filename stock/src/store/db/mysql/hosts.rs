@@ -103,7 +103,7 @@ impl Hosts {
             tracing::warn!(
                 host = address(&self.pools.hosts[host]),
                 reason = %doubt,
-                "a second host takes writes, and is not used. {}",
+                "a second host takes writes, but this instance will not use it. {}",
                 advice(primaries)
             );
         }
@@ -148,8 +148,8 @@ impl Pools {
             Choice::Neither(hosts) => {
                 let [first, second] = hosts.map(|host| address(&self.hosts[host]));
                 let reason = format!(
-                    "{first} and {second} both take writes, so neither is used; find the replica or the outdated one, and \
-                     {DEMOTE}"
+                    "{first} and {second} both take writes, so this instance will use neither; \
+                     find out which one is the replica or is outdated, and {DEMOTE}"
                 );
                 tracing::error!("{reason}");
                 return Err(unavailable(reason));
@@ -157,8 +157,13 @@ impl Pools {
         };
         let host = address(options);
         match mode {
-            Mode::ReadWrite => tracing::info!(host, "this database host takes the writes"),
-            Mode::ReadOnly => tracing::warn!(host, "no database host takes writes; only reading"),
+            Mode::ReadWrite => tracing::info!(host, "sending writes to this database host"),
+            Mode::ReadOnly => {
+                tracing::warn!(
+                    host,
+                    "no database host takes writes; this instance is only reading"
+                );
+            }
         }
         Ok(Link::new(
             options,

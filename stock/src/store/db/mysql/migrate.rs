@@ -62,7 +62,7 @@ pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreErr
 /// statement has ended.
 async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
     if !try_lock(connection).await? {
-        tracing::warn!("another session migrates the database; waiting for it");
+        tracing::warn!("another session is migrating the database; waiting for it to finish");
         while !try_lock(connection).await? {}
     }
     Ok(())
@@ -73,7 +73,8 @@ async fn try_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error>
     match within(DATABASE_TIMEOUT, query.fetch_one(connection)).await {
         Err(error) if rejects_named_locks(&error) => {
             tracing::warn!(
-                "the server has no named locks: let only one instance migrate at a time"
+                "the database server does not support named locks; make sure that only one \
+                 instance migrates at a time"
             );
             Ok(true)
         }
@@ -135,7 +136,7 @@ async fn resume(
 ) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
     connection.execute(WRITE_GATE).await?;
-    tracing::info!(version, name, "finishing a migration that was cut off");
+    tracing::info!(version, name, "finishing an interrupted migration");
     let started = Instant::now();
     match execute(connection, migration).await {
         Err(error) if !number(&error).is_some_and(|it| EXISTS_ALREADY.contains(&it)) => Err(error),

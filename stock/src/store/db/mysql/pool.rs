@@ -120,7 +120,7 @@ impl Connections {
         let abandoned = self.abandoned.clone();
         async move {
             abandoned.cancelled().await;
-            let reason = "its host does not take writes any more";
+            let reason = "the database host no longer takes writes";
             sqlx::Error::from(io::Error::new(io::ErrorKind::TimedOut, reason)).into()
         }
     }

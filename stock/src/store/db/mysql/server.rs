@@ -52,8 +52,8 @@ pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
 /// Explains an error with which the server would reject every write.
 pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
     let reason = format!(
-        "binlog_format is STATEMENT, with which InnoDB refuses these transactions; set it to ROW or MIXED on the server, or \
-         let this user change it for its sessions ({error})"
+        "binlog_format is STATEMENT, so InnoDB would reject all writes; set it to ROW or MIXED on \
+         the server, or let the database user change it for its own sessions ({error})"
     );
     sqlx::Error::Configuration(reason.into())
 }

@@ -39,15 +39,15 @@ impl Topology {
         let cases = [
             (
                 is("wsrep_on", "ON") && !is("auto_increment_increment", "1"),
-                "Galera's numbering delays the change feed by a minute; write to one node, and set wsrep_auto_increment_control = OFF",
+                "Galera's auto-increment steps delay the change feed by a minute; write to one node, and set wsrep_auto_increment_control = OFF",
             ),
             (
                 numbers(&self.version) < (8, 0, 16),
-                "MySQL before 8.0.16 ignores CHECK constraints, so the tables accept impossible levels; update it",
+                "MySQL before 8.0.16 ignores CHECK constraints, so the tables accept impossible levels; upgrade MySQL",
             ),
             (
                 self.variables.contains_key("pxc_strict_mode"),
-                "Percona XtraDB Cluster may refuse named locks; run `stock migrate` before the instances start",
+                "Percona XtraDB Cluster may reject named locks; run `stock migrate` before the instances start",
             ),
             (
                 is("group_replication_single_primary_mode", "OFF"),

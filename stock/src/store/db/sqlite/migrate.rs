@@ -45,7 +45,7 @@ async fn apply_all(
             if !matches!(error, StoreError::Conflict(_)) {
                 return Err(error);
             }
-            tracing::warn!("another process writes to the database; waiting to migrate it");
+            tracing::warn!("another process is writing to the database; waiting to migrate it");
         }
     }
     Ok(())

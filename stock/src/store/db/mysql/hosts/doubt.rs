@@ -8,21 +8,20 @@ pub(super) const DEMOTE: &str = "run `SET GLOBAL read_only = ON` there. Stop it 
 
 /// How an operator makes instances trust a host.
 const PROMOTE: &str = "stop any replication on this host, and make it read-only for two seconds; \
-    the changes that it lacks are then lost";
+    any changes that it lacks will be lost";
 
 /// What to do about a host that is not used, while so many hosts take writes. If it is the only
 /// one, it may well be the true primary, so the advice does not begin with demoting it.
 pub(super) fn advice(primaries: u32) -> String {
     if primaries > 1 {
         format!(
-            "If it is a replica or outdated, {DEMOTE}. To use this host instead, stop the other \
-             one. Then {PROMOTE}"
+            "If this host is a replica or is outdated, {DEMOTE}. To use this host instead, stop \
+             the other one. Then {PROMOTE}"
         )
     } else {
         format!(
-            "If you have stopped the other host because it is outdated, or if it is lost, \
-             {PROMOTE}. Otherwise start the primary again. If this host is a replica or outdated, \
-             {DEMOTE}"
+            "If the other host is lost, or you stopped it because it is outdated, {PROMOTE}. \
+             Otherwise restart the primary. If this host is a replica or is outdated, {DEMOTE}"
         )
     }
 }
@@ -44,15 +43,19 @@ pub(super) enum Doubt {
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::FormerPrimary => "this instance has left it for another primary",
-            Self::OtherHostMayWrite => "the primary may still take writes",
-            Self::NotPromoted => "it came up writable, so it may be outdated",
-            Self::Replicates => "it still replicates, so it was not promoted",
-            Self::MayReplicate => {
-                "it may still replicate; the user needs SELECT on \
-                 performance_schema.replication_applier_status to see that"
+            Self::FormerPrimary => {
+                "this instance has already moved from this host to another primary"
             }
-            Self::MayLackChanges => "changes that this instance has seen were not found there",
+            Self::OtherHostMayWrite => "the primary may still take writes",
+            Self::NotPromoted => "this host came up writable, so it may be outdated",
+            Self::Replicates => "this host is still replicating, so it was not promoted",
+            Self::MayReplicate => {
+                "this host may still be replicating; to check, the database user needs SELECT on \
+                 performance_schema.replication_applier_status"
+            }
+            Self::MayLackChanges => {
+                "changes that this instance has seen were not found on this host"
+            }
         })
     }
 }

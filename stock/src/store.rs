@@ -57,9 +57,9 @@ use tokio::sync::{Mutex, watch};
 use self::db::mysql;
 use self::db::pool::Pool;
 use self::db::row::Row;
-use self::db::setbacks::Setbacks;
+use self::db::setbacks::DataLossSignal;
 use self::db::statement::Statement;
-use self::feed::Seen;
+use self::feed::LogWatermark;
 use self::shared_query::SharedQuery;
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
@@ -93,9 +93,9 @@ pub struct Store {
     shared: SharedQueries,
     /// Set once this process has seen an order with a record outside the default warehouse.
     pub(crate) has_holds_elsewhere: AtomicBool,
-    setbacks: Setbacks,
+    data_loss: DataLossSignal,
     /// How far the log had come at the latest head of the feed.
-    seen: Mutex<Seen>,
+    log_watermark: Mutex<LogWatermark>,
 }
 
 /// The statements that a request can need outside of its transaction.
@@ -151,9 +151,9 @@ pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
 
 /// Like [`open`], with other settings.
 pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
-    let setbacks = Setbacks::default();
-    let pools = Pool::open(url, access, &setbacks).await?;
-    Ok(with_pools(url, pools, setbacks))
+    let data_loss = DataLossSignal::default();
+    let pools = Pool::open(url, access, &data_loss).await?;
+    Ok(store_with_pools(url, pools, data_loss))
 }
 
 /// Like [`open`], but neither makes nor changes a SQLite file. So the file can be a backup.
@@ -163,11 +163,11 @@ pub(crate) async fn open_for_reading(url: &DatabaseUrl) -> Result<Arc<Store>, St
         return open(url).await;
     };
     let pool = db::sqlite::open_read_only(file).await?;
-    let pools = Pool::of_sqlite([pool.clone(), pool]);
-    Ok(with_pools(url, pools, Setbacks::default()))
+    let pools = Pool::from_sqlite([pool.clone(), pool]);
+    Ok(store_with_pools(url, pools, DataLossSignal::default()))
 }
 
-fn with_pools(url: &DatabaseUrl, pools: [Pool; 2], setbacks: Setbacks) -> Arc<Store> {
+fn store_with_pools(url: &DatabaseUrl, pools: [Pool; 2], data_loss: DataLossSignal) -> Arc<Store> {
     let [transactions, reads] = pools;
     Arc::new(Store {
         url: url.clone(),
@@ -175,15 +175,15 @@ fn with_pools(url: &DatabaseUrl, pools: [Pool; 2], setbacks: Setbacks) -> Arc<St
         reads,
         shared: SharedQueries::default(),
         has_holds_elsewhere: AtomicBool::new(false),
-        setbacks,
-        seen: Mutex::default(),
+        data_loss,
+        log_watermark: Mutex::default(),
     })
 }
 
 /// A record, and the sums of its log and its holds, at one moment. `None` if there is no such
 /// record.
 pub async fn audit(store: &Store, key: StockKey) -> Result<Option<Audit>, StoreError> {
-    let session = store.begin().await?.session.only_reading();
+    let session = store.begin().await?.session.allow_read_only_server();
     let mut transaction = Transaction { session };
     let Some(row) = transaction.lock_rows(&[key]).await?.pop() else {
         transaction.rollback().await;
@@ -243,7 +243,7 @@ impl Store {
 
     /// Changes whenever the database may have lost changes.
     pub(crate) fn setbacks(&self) -> watch::Receiver<()> {
-        self.setbacks.subscribe()
+        self.data_loss.subscribe()
     }
 
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled
@@ -271,14 +271,14 @@ impl Store {
         read: fn(&Row) -> Result<T, StoreError>,
     ) -> Result<Vec<T>, StoreError> {
         let mut session = self.reads.session().await?;
-        let found = session.all(statement).await?;
-        session.back();
+        let found = session.fetch_all(statement).await?;
+        session.return_to_pool();
         found.iter().map(read).collect()
     }
 
     /// What a statement finds. Its last value is how many rows it may return: one more than fit, to
     /// see whether there is another page.
-    async fn page<T>(
+    async fn find_page<T>(
         &self,
         statement: Statement<'_>,
         size: PageSize,
@@ -301,10 +301,10 @@ impl Store {
 
     /// Executes and commits a statement in one round trip. It takes a connection of the read pool,
     /// so it works even if all write connections are waiting for locked rows.
-    async fn write_alone(&self, statement: Statement<'_>) -> Result<(), StoreError> {
+    async fn execute_in_one_round_trip(&self, statement: Statement<'_>) -> Result<(), StoreError> {
         let mut session = self.reads.session().await?;
         session.execute(statement).await?;
-        session.back();
+        session.return_to_pool();
         Ok(())
     }
 
@@ -313,7 +313,7 @@ impl Store {
     pub(crate) async fn now(&self) -> Result<SystemTime, StoreError> {
         let mut session = self.reads.session().await?;
         let now = session.now().await?;
-        session.back();
+        session.return_to_pool();
         Ok(now)
     }
 

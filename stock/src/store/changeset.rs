@@ -4,8 +4,8 @@
 use super::conflict::Cause;
 use super::customers::{self, CustomerSearch};
 use super::db::row::Row;
-use super::db::statement::{Statement, distinct};
-use super::holds::rows::{self, hold_row};
+use super::db::statement::{Statement, sorted_distinct};
+use super::holds::rows::{self, parse_hold_row};
 use super::holds::search::HoldSearch;
 use super::records::{self, LockWait};
 use super::{StoreError, Transaction, holds, log, writer_facts};
@@ -64,15 +64,16 @@ impl Transaction {
             requests,
             ..
         } = needs;
-        let ids = distinct(requests.iter().map(|request| request.request_id.clone()));
+        let ids = sorted_distinct(requests.iter().map(|request| request.request_id.clone()));
         let mut hold_search = HoldSearch::new(requests);
         let mut customer_search = CustomerSearch::new(requests);
-        let mut lock = Some(records::lock(keys, wait));
+        let mut lock = Some(records::lock_statement(keys, wait));
         let mut locked_rows = Vec::new();
         loop {
             let limited = &customer_search.limited;
-            let mut other_holds = hold_search.of_large_orders();
-            other_holds.extend((!limited.is_empty()).then(|| rows::of_customers(limited.iter())));
+            let mut other_holds = hold_search.select_large_orders();
+            other_holds
+                .extend((!limited.is_empty()).then(|| rows::select_by_customers(limited.iter())));
             // NOTE: the order of the reads matters, because other transactions commit between them.
             // - A cart's revisions are read before its holds. Each replacement of the cart inserts
             //   the next revision number. If another replacement commits in between, both choose
@@ -86,12 +87,12 @@ impl Transaction {
             //   payment.
             let groups = [
                 Vec::from_iter(lock.take()),
-                Vec::from_iter(customer_search.of_revisions()),
-                Vec::from_iter(hold_search.of_small_orders()),
+                Vec::from_iter(customer_search.select_revisions()),
+                Vec::from_iter(hold_search.select_small_orders()),
                 customer_search.statements(),
                 other_holds,
-                vec![log::of_requests(&ids)],
-                Vec::from_iter(needs.fence.then(writer_facts::read_fence)),
+                vec![log::select_by_requests(&ids)],
+                Vec::from_iter(needs.fence.then(writer_facts::select_fence)),
             ];
             let [
                 rows,
@@ -107,19 +108,19 @@ impl Transaction {
                 }
                 found => found?,
             };
-            locked_rows.extend(read_all(&rows, records::stock_row)?);
-            let mut holds = read_all(&holds, hold_row)?;
+            locked_rows.extend(parse_rows(&rows, records::parse_stock_row)?);
+            let mut holds = parse_rows(&holds, parse_hold_row)?;
             let lacks_holds = hold_search.narrow(&holds);
-            holds.extend(read_all(&other_holds, hold_row)?);
-            let mut customer_rows = read_all(&customers, customers::customer_row)?;
-            customer_rows.extend(read_all(&revisions, customers::customer_row)?);
+            holds.extend(parse_rows(&other_holds, parse_hold_row)?);
+            let mut customer_rows = parse_rows(&customers, customers::parse_customer_row)?;
+            customer_rows.extend(parse_rows(&revisions, customers::parse_customer_row)?);
             if !customer_search.widen(&holds, &customer_rows) && !lacks_holds {
                 return Ok(Some(Locked {
                     rows: locked_rows,
                     holds,
                     customer_rows,
-                    logged: log::by_request(read_all(&logged, log::entry)?),
-                    fence: writer_facts::fence(&fence)?,
+                    logged: log::sorted_by_request(parse_rows(&logged, log::parse_entry)?),
+                    fence: writer_facts::parse_fence(&fence)?,
                 }));
             }
         }
@@ -145,7 +146,7 @@ impl Transaction {
         let has_customers = !statements.is_empty();
         statements.extend(records::writes::update(&changeset.rows));
         statements.extend(self.append_to_log(&changeset.entries));
-        statements.extend(holds::writes::write(&changeset.holds));
+        statements.extend(holds::writes::statements_for(&changeset.holds));
         match self.execute_all(statements).await {
             Err(error) if has_customers && error.is_unique_violation() => {
                 Err(Cause::RowChanged.into())
@@ -155,7 +156,7 @@ impl Transaction {
     }
 }
 
-fn read_all<T>(
+fn parse_rows<T>(
     rows: &[Row],
     read: fn(&Row) -> Result<T, StoreError>,
 ) -> Result<Vec<T>, StoreError> {

@@ -11,15 +11,15 @@ mod window;
 
 use anyhow::ensure;
 
-use self::snapshot::{ENTRIES, HOLDS, RECORDS, Snapshot, Table};
-use self::window::Window;
+use self::snapshot::{HOLDS_TABLE, LOG_TABLE, RECORDS_TABLE, ScannedTable, Snapshot};
+use self::window::TallyWindow;
 use super::{Store, StoreError};
 
 pub(crate) use self::snapshot::Variant;
 pub(crate) use self::tally::Difference;
 
 /// How many records one pass over the tables compares. Their tallies take about 50 MB.
-const RECORDS_AT_ONCE: usize = 200_000;
+const MAX_RECORDS_PER_PASS: usize = 200_000;
 
 /// What a check reports while it runs.
 #[derive(Debug)]
@@ -52,12 +52,12 @@ pub(crate) async fn check(
     store: &Store,
     report: impl FnMut(Event) -> anyhow::Result<()>,
 ) -> anyhow::Result<Summary> {
-    check_in_passes(store, RECORDS_AT_ONCE, report).await
+    check_in_passes(store, MAX_RECORDS_PER_PASS, report).await
 }
 
 async fn check_in_passes(
     store: &Store,
-    records_at_once: usize,
+    records_per_pass: usize,
     report: impl FnMut(Event) -> anyhow::Result<()>,
 ) -> anyhow::Result<Summary> {
     let schema = store.schema_version().await?;
@@ -68,46 +68,50 @@ async fn check_in_passes(
         Err(StoreError::MissingTable(cause)) => anyhow::bail!("a table is missing: {cause}"),
         opened => opened?,
     };
-    let mut check = Check {
+    let mut check = Checker {
         snapshot,
         summary: Summary::default(),
         report,
     };
-    let mut next = Some(Window::new(records_at_once));
+    let mut next = Some(TallyWindow::new(records_per_pass));
     while let Some(mut window) = next {
-        check.fill(&mut window).await?;
-        check.judge(&window).await?;
-        next = window.following();
+        check.fill_window(&mut window).await?;
+        check.report_differences(&window).await?;
+        next = window.into_next();
     }
-    check.compare_products().await?;
+    check.report_mixed_products().await?;
     Ok(check.summary)
 }
 
-struct Check<R> {
+struct Checker<R> {
     snapshot: Snapshot,
     summary: Summary,
     report: R,
 }
 
-impl<R: FnMut(Event) -> anyhow::Result<()>> Check<R> {
-    async fn fill(&mut self, window: &mut Window) -> anyhow::Result<()> {
-        self.read(&RECORDS, window).await?;
+impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
+    async fn fill_window(&mut self, window: &mut TallyWindow) -> anyhow::Result<()> {
+        self.scan_table(&RECORDS_TABLE, window).await?;
         let expected = window.tallies().map(tally::Tally::expected_entries);
         (self.report)(Event::Comparing {
             records: window.tallies().count() as u64,
             entries: expected.fold(0, u64::saturating_add),
         })?;
-        self.read(&ENTRIES, window).await?;
-        self.read(&HOLDS, window).await
+        self.scan_table(&LOG_TABLE, window).await?;
+        self.scan_table(&HOLDS_TABLE, window).await
     }
 
-    async fn read(&mut self, table: &'static Table, window: &mut Window) -> anyhow::Result<()> {
+    async fn scan_table(
+        &mut self,
+        table: &'static ScannedTable,
+        window: &mut TallyWindow,
+    ) -> anyhow::Result<()> {
         let mut next = Some(0);
         while let Some(start) = next {
-            let page = self.snapshot.page(table, start, window.ids()).await?;
+            let page = self.snapshot.read_page(table, start, window.ids()).await?;
             let rows = page.items.len() as u64;
-            for fact in page.items {
-                window.add(fact);
+            for row in page.items {
+                window.add(row);
             }
             let what = table.what;
             (self.report)(Event::Read { what, rows })?;
@@ -116,7 +120,7 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Check<R> {
         Ok(())
     }
 
-    async fn judge(&mut self, window: &Window) -> anyhow::Result<()> {
+    async fn report_differences(&mut self, window: &TallyWindow) -> anyhow::Result<()> {
         for tally in window.tallies() {
             self.summary.records += 1;
             self.summary.entries += tally.entries;
@@ -124,7 +128,7 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Check<R> {
             let differences = tally.differences();
             if !differences.is_empty() {
                 self.summary.differing += 1;
-                let variant = self.snapshot.variant(tally.key.variant_id).await?;
+                let variant = self.snapshot.read_variant(tally.key.variant_id).await?;
                 (self.report)(Event::Differs {
                     variant,
                     warehouse_id: tally.key.warehouse_id,
@@ -135,12 +139,12 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Check<R> {
         Ok(())
     }
 
-    async fn compare_products(&mut self) -> anyhow::Result<()> {
+    async fn report_mixed_products(&mut self) -> anyhow::Result<()> {
         let mut next = Some(0);
         while let Some(start) = next {
             let page = self.snapshot.variants_with_several_products(start).await?;
             for (variant_id, ids) in page.items {
-                let variant = self.snapshot.variant(variant_id).await?;
+                let variant = self.snapshot.read_variant(variant_id).await?;
                 (self.report)(Event::SeveralProducts { variant, ids })?;
             }
             next = page.next;
@@ -157,7 +161,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_consistency_check_gives_the_same_result_in_any_number_of_passes() {
-        const DELETE: Sql = Sql::same("DELETE FROM product_stocks WHERE id IN (1, 4, 7)");
+        const DELETE: Sql = Sql::portable("DELETE FROM product_stocks WHERE id IN (1, 4, 7)");
         let folder = tempfile::tempdir().unwrap();
         let url = format!("sqlite:{}/stock.db", folder.path().display());
         let store = crate::store::open(&url.parse().unwrap()).await.unwrap();
@@ -168,10 +172,10 @@ mod tests {
             store.create(key.variant_id, key, units).await.unwrap();
         }
         store.execute(Statement::new(&DELETE, [])).await.unwrap();
-        for records_at_once in 1..=8 {
+        for records_per_pass in 1..=8 {
             let mut passes = 0;
             let mut named = Vec::new();
-            let summary = check_in_passes(&store, records_at_once, |event| {
+            let summary = check_in_passes(&store, records_per_pass, |event| {
                 match event {
                     Event::Comparing { .. } => passes += 1,
                     Event::Differs { variant, .. } => named.push(variant.id),
@@ -182,7 +186,7 @@ mod tests {
             let summary = summary.await.unwrap();
             assert_eq!((summary.records, summary.entries), (7, 7));
             assert_eq!(named, [1, 4, 7]);
-            assert_eq!(passes, 7_usize.div_ceil(records_at_once));
+            assert_eq!(passes, 7_usize.div_ceil(records_per_pass));
         }
     }
 }

@@ -14,14 +14,14 @@ use std::path::Path;
 use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 
-use self::rows::Digest;
+use self::rows::RowsDigest;
 use self::source::Source;
-use self::tables::Table;
+use self::tables::CopiedTable;
 use self::target::Target;
 use super::Store;
 
 /// How many rows are written, read or deleted at once.
-const BATCH: usize = 1_000;
+const ROWS_PER_BATCH: usize = 1_000;
 
 /// What a copy reports while it runs.
 #[derive(Debug, Clone, Copy)]
@@ -44,15 +44,15 @@ pub(crate) async fn copy(
     store: &Store,
     report: &mut impl FnMut(Progress<'_>),
 ) -> anyhow::Result<u64> {
-    let tables = tables::copied().await?;
+    let tables = tables::tables_to_copy().await?;
     let source = Source::open(file).await?;
     let target = Target::new(store);
     if target.take_over().await? {
         report(Progress::Clearing);
-        target.undo(&tables).await?;
+        target.delete_unfinished_copy(&tables).await?;
     }
-    target.begin(&tables).await?;
-    let copied = fill(&tables, source, &target, report).await;
+    target.prepare(&tables).await?;
+    let copied = copy_and_verify(&tables, source, &target, report).await;
     let rows =
         copied.context("the copy did not finish, so no instance will start on the target")?;
     target.finish().await?;
@@ -60,20 +60,20 @@ pub(crate) async fn copy(
 }
 
 /// Does all work on a target that has its mark.
-async fn fill(
-    tables: &[Table],
+async fn copy_and_verify(
+    tables: &[CopiedTable],
     mut source: Source,
     target: &Target<'_>,
     report: &mut impl FnMut(Progress<'_>),
 ) -> anyhow::Result<u64> {
-    let rows = source.count(tables).await?;
+    let rows = source.count_rows(tables).await?;
     report(Progress::Copying { rows });
     let mut digests = Vec::new();
     for table in tables {
         let copied = copy_table(table, &mut source, target, report).await;
         digests.push(copied.with_context(|| table.name.clone())?);
     }
-    feed::carry_over(&mut source, target).await?;
+    feed::copy_feed_state(&mut source, target).await?;
     report(Progress::Comparing { rows });
     for (table, written) in tables.iter().zip(digests) {
         let compared = compare_table(table, written, target, report).await;
@@ -84,23 +84,23 @@ async fn fill(
 }
 
 async fn copy_table(
-    table: &Table,
+    table: &CopiedTable,
     source: &mut Source,
     target: &Target<'_>,
     report: &mut impl FnMut(Progress<'_>),
-) -> anyhow::Result<Digest> {
-    let last_number = source.last_number(&table.name).await?;
-    let mut digest = Digest::default();
-    let mut batches = source::batches(&mut source.reader, table);
+) -> anyhow::Result<RowsDigest> {
+    let last_row_id = source.last_row_id(&table.name).await?;
+    let mut digest = RowsDigest::default();
+    let mut batches = source::read_batches(&mut source.reader, table);
     while let Some(batch) = batches.try_next().await? {
-        source.watch.ensure_unchanged().await?;
+        source.detector.ensure_unchanged().await?;
         target.insert(table, &batch).await?;
         digest.add(&batch);
         let rows = batch.len() as u64;
         report(Progress::Advanced { rows });
     }
-    if last_number > 0 {
-        target.number_after(table, last_number).await?;
+    if last_row_id > 0 {
+        target.set_auto_increment_above(table, last_row_id).await?;
     }
     report(Progress::Copied {
         table: &table.name,
@@ -111,12 +111,12 @@ async fn copy_table(
 
 /// Reads a table back, and fails unless it has exactly the rows that the source had.
 async fn compare_table(
-    table: &Table,
-    written: Digest,
+    table: &CopiedTable,
+    written: RowsDigest,
     target: &Target<'_>,
     report: &mut impl FnMut(Progress<'_>),
 ) -> anyhow::Result<()> {
-    let mut found = Digest::default();
+    let mut found = RowsDigest::default();
     let mut batch = target.rows_after(table, None).await?;
     while let Some(last) = batch.last() {
         found.add(&batch);

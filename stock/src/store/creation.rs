@@ -109,7 +109,7 @@ impl Transaction {
             return Err(Cause::RowMissing.into());
         }
         let records: Vec<_> = inserted.into_iter().map(|row| row.record).collect();
-        let entries: Vec<_> = records.iter().map(first_entry).map(Into::into).collect();
+        let entries: Vec<_> = records.iter().map(creation_entry).map(Into::into).collect();
         let statements = self.append_to_log(&entries);
         self.execute_all(statements).await?;
         Ok(records)
@@ -117,7 +117,7 @@ impl Transaction {
 }
 
 /// The log has the creation of a record as a reset from nothing.
-fn first_entry(record: &StockRecord) -> LogEntry {
+fn creation_entry(record: &StockRecord) -> LogEntry {
     LogEntry {
         stock_id: record.id,
         key: record.key,

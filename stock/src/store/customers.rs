@@ -23,7 +23,7 @@ use crate::domain::request::{Customer, OrderId, OrderKind, Request};
 ///
 /// NOTE: the inner query locks nothing, and so sees only committed rows. A locking search would
 /// wait for a row that a frozen instance has inserted, and delay all requests of its transaction.
-macro_rules! select_by {
+macro_rules! lock_rows_by {
     ($column:literal, $index:literal) => {
         Sql {
             mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
@@ -39,16 +39,16 @@ macro_rules! select_by {
     };
 }
 
-const OF_ORDERS: Sql = select_by!("order_id", "PRIMARY");
-const OF_CUSTOMERS: Sql = select_by!("customer", "stock_customer_orders_turn");
+const LOCK_ROWS_OF_ORDERS: Sql = lock_rows_by!("order_id", "PRIMARY");
+const LOCK_ROWS_OF_CUSTOMERS: Sql = lock_rows_by!("customer", "stock_customer_orders_turn");
 
-const INSERT: Sql = Sql {
+const INSERT_CUSTOMER_ROWS: Sql = Sql {
     mysql: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most) VALUES ?",
     sqlite: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most)
         SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5 FROM json_each(?)",
 };
 
-const DELETE: Sql = Sql {
+const DELETE_ROWS_OF_ORDERS: Sql = Sql {
     mysql: concat!("DELETE stock_customer_orders
         FROM (SELECT o FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
             ORDER BY o LIMIT 1000000) AS k
@@ -87,22 +87,25 @@ impl<'a> CustomerSearch<'a> {
     }
 
     /// The statement for the revisions of the carts that the requests replace, if there are any.
-    pub(super) fn of_revisions(&self) -> Option<Statement<'static>> {
-        let orders = self.requests.iter().filter_map(|it| it.order.as_ref());
+    pub(super) fn select_revisions(&self) -> Option<Statement<'static>> {
+        let orders = self
+            .requests
+            .iter()
+            .filter_map(|request| request.order.as_ref());
         let replaced = orders.filter(|order| matches!(order.kind, OrderKind::Replace { .. }));
         let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.of_revisions()));
         let rows = names.iter().map(|name| [Hex(name.as_str())]);
-        (!names.is_empty()).then(|| Statement::new(&OF_ORDERS, []).rows(rows))
+        (!names.is_empty()).then(|| Statement::new(&LOCK_ROWS_OF_ORDERS, []).bind_rows(rows))
     }
 
     pub(super) fn statements(&self) -> Vec<Statement<'static>> {
         let mut statements = Vec::new();
         if !self.orders.is_empty() {
             let orders = self.orders.iter().map(|order_id| [Hex(order_id.as_str())]);
-            statements.push(Statement::new(&OF_ORDERS, []).rows(orders));
+            statements.push(Statement::new(&LOCK_ROWS_OF_ORDERS, []).bind_rows(orders));
         }
         if !self.limited.is_empty() {
-            statements.push(of_customers(&self.limited));
+            statements.push(select_by_customers(&self.limited));
         }
         statements
     }
@@ -122,7 +125,11 @@ impl<'a> CustomerSearch<'a> {
             let bound: BTreeSet<_> = with_customer().map(order_of).collect();
             let lost = with_customer().filter(|row| has_expiry || row.has_losses());
             let lost: BTreeSet<_> = lost.map(order_of).collect();
-            for order in self.requests.iter().filter_map(|it| it.order.as_ref()) {
+            for order in self
+                .requests
+                .iter()
+                .filter_map(|request| request.order.as_ref())
+            {
                 let id = &order.order_id;
                 let may_be_late = order.is_payment_of_lines() && lost.contains(id);
                 if may_be_late || (order.kind.has_changes() && bound.contains(id)) {
@@ -149,27 +156,28 @@ impl<'a> CustomerSearch<'a> {
 }
 
 /// A statement that finds all rows of these customers.
-pub(super) fn of_customers(customers: &BTreeSet<Customer>) -> Statement<'static> {
+pub(super) fn select_by_customers(customers: &BTreeSet<Customer>) -> Statement<'static> {
     let customers = customers.iter().map(|customer| [Hex(customer.as_str())]);
-    Statement::new(&OF_CUSTOMERS, []).rows(customers)
+    Statement::new(&LOCK_ROWS_OF_CUSTOMERS, []).bind_rows(customers)
 }
 
 /// A statement that adds these rows, if there are any. Sorted rows make deadlocks rare.
 pub(super) fn insert(rows: &[CustomerRow]) -> Option<Statement<'_>> {
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (&row.customer, &row.order_id));
-    let values = rows.iter().map(|row| values(row)).collect();
-    (!rows.is_empty()).then(|| Statement::new(&INSERT, [Value::Tuples(values)]))
+    let values = rows.iter().map(|row| row_values(row)).collect();
+    (!rows.is_empty()).then(|| Statement::new(&INSERT_CUSTOMER_ROWS, [Value::Tuples(values)]))
 }
 
 /// A statement that removes the rows of these orders.
 pub(super) fn delete<'a>(orders: impl Iterator<Item = &'a OrderId>) -> Statement<'static> {
     let names =
         Vec::from_iter(orders.flat_map(|order_id| [order_id.clone(), order_id.of_revisions()]));
-    Statement::new(&DELETE, []).rows(names.iter().map(|name| [Hex(name.as_str())]))
+    Statement::new(&DELETE_ROWS_OF_ORDERS, [])
+        .bind_rows(names.iter().map(|name| [Hex(name.as_str())]))
 }
 
-fn values(row: &CustomerRow) -> Vec<Value<'_>> {
+fn row_values(row: &CustomerRow) -> Vec<Value<'_>> {
     vec![
         row.order_id.as_str().into(),
         row.position.into(),
@@ -180,7 +188,7 @@ fn values(row: &CustomerRow) -> Vec<Value<'_>> {
     ]
 }
 
-pub(super) fn customer_row(row: &Row) -> Result<CustomerRow, StoreError> {
+pub(super) fn parse_customer_row(row: &Row) -> Result<CustomerRow, StoreError> {
     let check = |turn| -> Result<Check, StoreError> {
         Ok(Check {
             turn,
@@ -192,6 +200,6 @@ pub(super) fn customer_row(row: &Row) -> Result<CustomerRow, StoreError> {
         order_id: OrderId::stored(row.string("order_id")?),
         position: row.unsigned("position")?,
         customer: Customer::stored(row.string("customer")?),
-        check: row.optional("turn")?.map(check).transpose()?,
+        check: row.optional_unsigned("turn")?.map(check).transpose()?,
     })
 }

@@ -118,12 +118,12 @@ impl StoreError {
         let Self::Conflict(Some(error)) = self else {
             return false;
         };
-        mysql_number(error).is_some_and(|number| STATEMENT_TIMEOUTS.contains(&number))
+        mysql_error_number(error).is_some_and(|number| STATEMENT_TIMEOUT_ERRORS.contains(&number))
     }
 
     /// Whether a statement on MySQL or MariaDB has waited in vain for a lock of another session.
     pub(crate) fn is_lock_timeout(&self) -> bool {
-        matches!(self, Self::Conflict(Some(error)) if mysql_number(error) == Some(LOCK_TIMEOUT))
+        matches!(self, Self::Conflict(Some(error)) if mysql_error_number(error) == Some(LOCK_TIMEOUT_ERROR))
     }
 
     /// Whether the database user lacks a right on a table or a column.
@@ -131,7 +131,7 @@ impl StoreError {
         let Self::Other(error) = self else {
             return false;
         };
-        mysql_number(error).is_some_and(|number| DENIALS.contains(&number))
+        mysql_error_number(error).is_some_and(|number| ACCESS_DENIED_ERRORS.contains(&number))
     }
 
     /// Whether the server or a proxy has closed the connection.
@@ -160,7 +160,7 @@ impl StoreError {
 
 impl From<Driver> for StoreError {
     fn from(error: Driver) -> Self {
-        let sort = match &error {
+        let construct = match &error {
             Driver::Io(_)
             | Driver::Tls(_)
             | Driver::Protocol(_)
@@ -168,10 +168,10 @@ impl From<Driver> for StoreError {
             | Driver::PoolClosed
             | Driver::WorkerCrashed
             | Driver::BeginFailed => Self::Unavailable,
-            Driver::Database(reported) => sort(reported.as_ref()),
+            Driver::Database(reported) => classify(reported.as_ref()),
             _ => Self::Other,
         };
-        sort(Arc::new(error))
+        construct(Arc::new(error))
     }
 }
 
@@ -183,7 +183,7 @@ impl From<MigrateError> for StoreError {
                     Self::Other(driver) => {
                         Self::Migration(Arc::new(MigrateError::Source(Box::new(driver))))
                     }
-                    sorted => sorted,
+                    classified => classified,
                 }
             }
             _ => Self::Migration(Arc::new(error)),
@@ -192,36 +192,36 @@ impl From<MigrateError> for StoreError {
 }
 
 /// Turns a response into an error.
-type Sort = fn(Arc<Driver>) -> StoreError;
+type ErrorConstructor = fn(Arc<Driver>) -> StoreError;
 
 /// A statement took longer than it was allowed to, in MariaDB and in MySQL.
-const STATEMENT_TIMEOUTS: [u16; 2] = [1969, 3024];
+const STATEMENT_TIMEOUT_ERRORS: [u16; 2] = [1969, 3024];
 
 /// `ER_LOCK_WAIT_TIMEOUT`, for rows and for tables.
-const LOCK_TIMEOUT: u16 = 1205;
+const LOCK_TIMEOUT_ERROR: u16 = 1205;
 
 /// `ER_TABLEACCESS_DENIED_ERROR` and `ER_COLUMNACCESS_DENIED_ERROR`.
-const DENIALS: [u16; 2] = [1142, 1143];
+const ACCESS_DENIED_ERRORS: [u16; 2] = [1142, 1143];
 
 /// The number of the error, if it is a response of MySQL or MariaDB.
-fn mysql_number(error: &Driver) -> Option<u16> {
+fn mysql_error_number(error: &Driver) -> Option<u16> {
     let response = error.as_database_error()?;
     Some(response.try_downcast_ref::<MySqlDatabaseError>()?.number())
 }
 
-fn sort(reported: &(dyn DatabaseError + 'static)) -> Sort {
+fn classify(reported: &(dyn DatabaseError + 'static)) -> ErrorConstructor {
     if let Some(reported) = reported.try_downcast_ref::<MySqlDatabaseError>() {
-        return sort_mysql(reported.number(), reported.message());
+        return classify_mysql(reported.number(), reported.message());
     }
     let code = reported
         .try_downcast_ref::<SqliteError>()
         .and_then(|reported| reported.code()?.parse().ok());
-    sort_sqlite(code.unwrap_or(0), reported.message())
+    classify_sqlite(code.unwrap_or(0), reported.message())
 }
 
 /// Sorts the responses of MySQL, MariaDB, Galera and proxies by number. Some numbers have several
 /// meanings, so the text decides.
-fn sort_mysql(number: u16, message: &str) -> Sort {
+fn classify_mysql(number: u16, message: &str) -> ErrorConstructor {
     let says = |words: &[&str]| words.iter().any(|word| message.contains(word));
     match number {
         // These conflicts mean: record changed since last read, lock wait timeout, locks given up,
@@ -233,7 +233,7 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
         // Treat a missing savepoint as a conflict, because it shows that the server has rolled the
         // transaction back.
         1305 if says(&["SAVEPOINT"]) => conflict,
-        number if STATEMENT_TIMEOUTS.contains(&number) => conflict,
+        number if STATEMENT_TIMEOUT_ERRORS.contains(&number) => conflict,
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
         // The transaction, the server, InnoDB or the schema is read-only.
         1792 | 1836 | 1874 | 3989 => StoreError::ReadOnly,
@@ -274,7 +274,7 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
 
 /// Sorts the responses of SQLite by the primary result code, which is the low byte of the extended
 /// one.
-fn sort_sqlite(code: u32, message: &str) -> Sort {
+fn classify_sqlite(code: u32, message: &str) -> ErrorConstructor {
     match code & 0xff {
         // SQLITE_BUSY, SQLITE_LOCKED and SQLITE_PROTOCOL mean a conflict with another process.
         5 | 6 | 15 => conflict,

@@ -5,29 +5,29 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError};
 
-const READ: Sql = Sql::same("SELECT number FROM stock_facts WHERE name = ?");
+const SELECT_FACT: Sql = Sql::portable("SELECT number FROM stock_facts WHERE name = ?");
 
-const WRITE: Sql = Sql {
+const UPSERT_FACT: Sql = Sql {
     mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON DUPLICATE KEY UPDATE number = ?",
     sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO UPDATE SET number = ?",
 };
 
-const SHARED_CACHE: &str = "shared_cache";
+const SHARED_CACHE_FACT: &str = "shared_cache";
 
 impl Store {
     /// Notes that this instance uses a shared cache.
     pub(crate) async fn note_shared_cache(&self) -> Result<(), StoreError> {
-        let note = write(SHARED_CACHE, since_1970(self.now().await?).as_secs());
+        let note = upsert_fact(SHARED_CACHE_FACT, since_epoch(self.now().await?).as_secs());
         self.execute(note).await.map(drop)
     }
 
     /// Whether an instance has noted a shared cache within this time.
     pub(crate) async fn has_shared_cache(&self, within: Duration) -> Result<bool, StoreError> {
-        let noted = self.find(read(SHARED_CACHE), |row| row.unsigned("number"));
+        let noted = self.find(select_fact(SHARED_CACHE_FACT), |row| row.unsigned("number"));
         let Some(noted) = noted.await?.pop() else {
             return Ok(false);
         };
-        let earliest = since_1970(self.now().await?).saturating_sub(within);
+        let earliest = since_epoch(self.now().await?).saturating_sub(within);
         Ok(noted >= earliest.as_secs())
     }
 
@@ -35,23 +35,24 @@ impl Store {
     /// statements, and never finishes a commit. Further trials then wait for the row, and give up,
     /// so they do not fill the server.
     #[cfg(feature = "service")]
-    pub(super) async fn try_commit(&self) -> Result<(), StoreError> {
+    pub(super) async fn trial_commit(&self) -> Result<(), StoreError> {
         // A new value each time gives the server something to commit.
         let value = rand::random::<u32>().into();
-        self.write_alone(write("trial", value)).await
+        self.execute_in_one_round_trip(upsert_fact("trial", value))
+            .await
     }
 }
 
 /// A statement that reads a number.
-pub(super) fn read(name: &'static str) -> Statement<'static> {
-    Statement::new(&READ, [name.into()])
+pub(super) fn select_fact(name: &'static str) -> Statement<'static> {
+    Statement::new(&SELECT_FACT, [name.into()])
 }
 
 /// A statement that sets a number.
-pub(super) fn write(name: &'static str, number: u64) -> Statement<'static> {
-    Statement::new(&WRITE, [name.into(), number.into(), number.into()])
+pub(super) fn upsert_fact(name: &'static str, number: u64) -> Statement<'static> {
+    Statement::new(&UPSERT_FACT, [name.into(), number.into(), number.into()])
 }
 
-pub(super) fn since_1970(time: SystemTime) -> Duration {
+pub(super) fn since_epoch(time: SystemTime) -> Duration {
     time.duration_since(UNIX_EPOCH).unwrap_or_default()
 }

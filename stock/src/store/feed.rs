@@ -6,28 +6,28 @@
 //! the head and not in its cursor.
 
 mod cursor;
+mod data_loss;
 mod head;
 pub(super) mod pruned;
-mod setback;
 mod stored;
 mod writers;
 
 use super::db::pool::Pool;
 use super::db::session::Session;
 use super::db::statement::{Sql, Statement};
-use super::log::lists::{in_range, numbered};
+use super::log::lists::{parse_noted_entry, select_in_range};
 use super::{Store, StoreError};
 use crate::domain::log::NotedEntry;
 
 pub(crate) use self::cursor::ChangeCursor;
-pub(super) use self::setback::Seen;
+pub(super) use self::data_loss::LogWatermark;
 
 /// Most entries of one response.
-const PAGE: usize = 1_000;
+const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
 
 /// SQLite remembers the newest number of an empty log. Its numbers have no gaps, and its commits
 /// are on disk before they are visible.
-const SQLITE_ENDS: Sql = Sql::same(
+const SELECT_SQLITE_LOG_BOUNDS: Sql = Sql::portable(
     "SELECT (SELECT MIN(id) FROM product_stock_logs) AS oldest,
         COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest,
         (SELECT number FROM stock_facts WHERE name = 'skipped') AS skipped",
@@ -76,7 +76,7 @@ impl Store {
         if self.has_log_gaps() {
             head = head::advance(&mut session, head, earlier).await?;
         }
-        session.back();
+        session.return_to_pool();
         Ok(head)
     }
 
@@ -85,7 +85,7 @@ impl Store {
         if self.has_log_gaps() {
             head::read(session).await
         } else {
-            sqlite_head(session).await
+            read_sqlite_head(session).await
         }
     }
 
@@ -107,44 +107,52 @@ impl Store {
             return Ok(Some(changes));
         }
         let mut session = self.reads.session().await?;
-        changes.entries = page(&mut session, &head.decided.without(after)).await?;
-        if let Some(last) = changes.entries.get(PAGE - 1) {
+        changes.entries = read_page(&mut session, &head.decided.without(after)).await?;
+        if let Some(last) = changes.entries.get(MAX_ENTRIES_PER_RESPONSE - 1) {
             changes.next = after.union(&head.decided.up_to(last.id));
         }
         // Check for pruned entries after reading the page, because entries may have been pruned
         // since the head was read.
         let pruned = if self.has_log_gaps() {
-            pruned::numbers(&mut session, &head.decided).await?
+            pruned::read_pruned_numbers(&mut session, &head.decided).await?
         } else {
-            sqlite_head(&mut session).await?.pruned
+            read_sqlite_head(&mut session).await?.pruned
         };
-        session.back();
+        session.return_to_pool();
         Ok(after.covers(&pruned).then_some(changes))
     }
 }
 
 /// Returns the first entries with these numbers.
-async fn page(
+async fn read_page(
     session: &mut Session,
     numbers: &ChangeCursor,
 ) -> Result<Vec<NotedEntry>, StoreError> {
     let mut entries = Vec::new();
     for range in numbers.ranges() {
-        for row in session.all(in_range(range, PAGE - entries.len())).await? {
-            entries.push(numbered(&row)?);
+        for row in session
+            .fetch_all(select_in_range(
+                range,
+                MAX_ENTRIES_PER_RESPONSE - entries.len(),
+            ))
+            .await?
+        {
+            entries.push(parse_noted_entry(&row)?);
         }
-        if entries.len() == PAGE {
+        if entries.len() == MAX_ENTRIES_PER_RESPONSE {
             break;
         }
     }
     Ok(entries)
 }
 
-async fn sqlite_head(session: &mut Session) -> Result<Head, StoreError> {
-    let ends = session.one(Statement::new(&SQLITE_ENDS, [])).await?;
+async fn read_sqlite_head(session: &mut Session) -> Result<Head, StoreError> {
+    let ends = session
+        .fetch_one(Statement::new(&SELECT_SQLITE_LOG_BOUNDS, []))
+        .await?;
     let newest = ends.unsigned("newest")?;
-    let oldest = ends.optional("oldest")?.unwrap_or(newest + 1);
-    let skipped = ChangeCursor::of(ends.optional("skipped")?.as_slice());
+    let oldest = ends.optional_unsigned("oldest")?.unwrap_or(newest + 1);
+    let skipped = ChangeCursor::from_numbers(ends.optional_unsigned("skipped")?.as_slice());
     Ok(Head {
         decided: ChangeCursor::all(newest),
         pruned: ChangeCursor::all(oldest.saturating_sub(1)).union(&skipped),

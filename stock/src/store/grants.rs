@@ -11,14 +11,14 @@ use super::{DatabaseUrl, Store, StoreError};
 
 /// The rights without which orders or probes fail.
 pub(crate) const FOR_ORDERS: &[Grant] = &[
-    on("_sqlx_migrations", "version", &[Select]),
-    on("stock_skus", "sku", &[Select]),
-    on("stock_former_skus", "sku", &[Select]),
-    on("stock_customer_orders", "order_id", &[Select, Insert]),
-    on("product_stocks", "stock", &[Select, Update]),
-    on("product_stock_logs", "stock_id", &[Select, Insert]),
-    on("stock_holds", "locked", &[Select, Insert, Update]),
-    on("stock_lock_nodes", "id", &[Select, Update]),
+    grant_on("_sqlx_migrations", "version", &[Select]),
+    grant_on("stock_skus", "sku", &[Select]),
+    grant_on("stock_former_skus", "sku", &[Select]),
+    grant_on("stock_customer_orders", "order_id", &[Select, Insert]),
+    grant_on("product_stocks", "stock", &[Select, Update]),
+    grant_on("product_stock_logs", "stock_id", &[Select, Insert]),
+    grant_on("stock_holds", "locked", &[Select, Insert, Update]),
+    grant_on("stock_lock_nodes", "id", &[Select, Update]),
 ];
 
 /// The rights for forwarding and for the change feed.
@@ -26,9 +26,9 @@ pub(crate) const FOR_ORDERS: &[Grant] = &[
 /// The rights to create records, to rename SKUs and to prune are in neither list. An operator may
 /// withhold them on purpose.
 pub(crate) const FOR_BACKGROUND: &[Grant] = &[
-    on("stock_feed", "name", &[Select, Insert, Update]),
-    on("stock_facts", "name", &[Select, Insert, Update, Delete]),
-    on(
+    grant_on("stock_feed", "name", &[Select, Insert, Update]),
+    grant_on("stock_facts", "name", &[Select, Insert, Update, Delete]),
+    grant_on(
         "stock_instances",
         "address",
         &[Select, Insert, Update, Delete],
@@ -36,7 +36,7 @@ pub(crate) const FOR_BACKGROUND: &[Grant] = &[
 ];
 
 /// `ER_TABLEACCESS_DENIED_ERROR`.
-const DENIED: u16 = 1142;
+const TABLE_ACCESS_DENIED_ERROR: u16 = 1142;
 
 /// Rights on a table.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ enum Right {
     Delete,
 }
 
-const fn on(table: &'static str, column: &'static str, rights: &'static [Right]) -> Grant {
+const fn grant_on(table: &'static str, column: &'static str, rights: &'static [Right]) -> Grant {
     Grant {
         table,
         column,
@@ -65,7 +65,7 @@ const fn on(table: &'static str, column: &'static str, rights: &'static [Right])
 
 impl Grant {
     /// Returns a text that needs these rights on the table, and runs no statement on it.
-    fn trial(&self, rights: &[Right]) -> String {
+    fn probe_sql(&self, rights: &[Right]) -> String {
         let Self { table, column, .. } = self;
         let statements = rights.iter().map(|right| match right {
             Select => format!("SELECT {column} FROM {table}"),
@@ -87,14 +87,17 @@ impl Store {
         if matches!(self.url, DatabaseUrl::Sqlite(_)) {
             return Ok(missing);
         }
-        let all: String = grants.iter().map(|it| it.trial(it.rights)).collect();
+        let all: String = grants
+            .iter()
+            .map(|grant| grant.probe_sql(grant.rights))
+            .collect();
         if !self.is_denied(&all).await? {
             return Ok(missing);
         }
         for grant in grants {
             let mut rights = Vec::new();
             for &right in grant.rights {
-                if self.is_denied(&grant.trial(&[right])).await? {
+                if self.is_denied(&grant.probe_sql(&[right])).await? {
                     rights.push(format!("{right:?}").to_uppercase());
                 }
             }
@@ -105,20 +108,20 @@ impl Store {
         Ok(missing)
     }
 
-    async fn is_denied(&self, trial: &str) -> Result<bool, StoreError> {
+    async fn is_denied(&self, probe: &str) -> Result<bool, StoreError> {
         let mut session = self.reads.session().await?;
         let is_denied = match session
-            .text(format!("{trial}DEALLOCATE PREPARE trial"))
+            .fetch_raw(format!("{probe}DEALLOCATE PREPARE trial"))
             .await
         {
             Ok(_) => false,
             Err(StoreError::Other(error)) => error
                 .as_database_error()
                 .and_then(|response| response.try_downcast_ref::<MySqlDatabaseError>())
-                .is_some_and(|response| response.number() == DENIED),
+                .is_some_and(|response| response.number() == TABLE_ACCESS_DENIED_ERROR),
             Err(error) => return Err(error),
         };
-        session.back();
+        session.return_to_pool();
         Ok(is_denied)
     }
 }

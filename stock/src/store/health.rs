@@ -5,7 +5,7 @@ use std::time::Duration;
 use metrics::gauge;
 use tokio::time::{sleep, timeout};
 
-use super::db::url::address;
+use super::db::url::host_label;
 use super::{DatabaseUrl, Store, StoreError};
 
 /// The usual pause between two checks.
@@ -15,7 +15,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A trial commit that takes longer counts as hanging.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
+const TRIAL_COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Store {
     /// Keeps the gauges and [`commits_hang`](Self::commits_hang) up to date, until the future is
@@ -25,7 +25,7 @@ impl Store {
             // Report no host here if the URL lists several, because their monitors set the gauges
             // of hosts.
             DatabaseUrl::MySql(url) if url.has_several_hosts() => None,
-            DatabaseUrl::MySql(url) => Some(address(&url.options)),
+            DatabaseUrl::MySql(url) => Some(host_label(&url.options)),
             DatabaseUrl::Sqlite(_) => Some("sqlite".to_owned()),
         };
         loop {
@@ -37,7 +37,7 @@ impl Store {
             }
             let is_writable = checked.is_ok() && !self.commits_hang() && !self.is_full();
             gauge!("stock_database_writable").set(f64::from(is_writable));
-            self.until_next_check().await;
+            self.wait_for_next_check().await;
         }
     }
 
@@ -68,16 +68,16 @@ impl Store {
         }
         self.try_to_write().await?;
         if self.transactions.commits().needs_trial() {
-            self.make_trial().await;
+            self.run_trial_commit().await;
         }
         Ok(())
     }
 
     /// A trial hangs if it does not finish, or waits in vain behind an earlier trial. Most other
     /// errors do not count, because orders need no right on the table of the trial.
-    async fn make_trial(&self) {
+    async fn run_trial_commit(&self) {
         let commits = self.transactions.commits();
-        match timeout(COMMIT_TIMEOUT, self.try_commit()).await {
+        match timeout(TRIAL_COMMIT_TIMEOUT, self.trial_commit()).await {
             Err(_) => commits.note_hanging_trial(),
             Ok(Err(error)) if error.is_lock_timeout() => commits.note_hanging_trial(),
             Ok(Err(StoreError::Full(_))) => commits.note_full(),
@@ -85,7 +85,7 @@ impl Store {
         }
     }
 
-    async fn until_next_check(&self) {
+    async fn wait_for_next_check(&self) {
         let slow = timeout(CHECK_INTERVAL, self.transactions.commits().until_slow());
         let _ = tokio::join!(slow, sleep(MIN_CHECK_INTERVAL));
     }

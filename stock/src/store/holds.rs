@@ -2,11 +2,11 @@
 //! its holds too.
 
 /// Makes a statement that reads holds, from what follows the columns. It calls the table `h`.
-macro_rules! select {
+macro_rules! select_holds {
     ($mysql:expr, $sqlite:expr) => {
         Sql {
-            mysql: concat!(select!(), micros!(mysql, "h.expires_at"), " AS expires_at ", $mysql),
-            sqlite: concat!(select!(), micros!(sqlite, "h.expires_at"), " AS expires_at ", $sqlite),
+            mysql: concat!(select_holds!(), micros!(mysql, "h.expires_at"), " AS expires_at ", $mysql),
+            sqlite: concat!(select_holds!(), micros!(sqlite, "h.expires_at"), " AS expires_at ", $sqlite),
         }
     };
     () => {
@@ -14,16 +14,16 @@ macro_rules! select {
     };
 }
 
-/// Like [`select`], for a [`HoldRow`](crate::domain::hold_row::HoldRow): from the tables, and from
-/// what follows them.
-macro_rules! select_rows {
+/// Like [`select_holds`], for a [`HoldRow`](crate::domain::hold_row::HoldRow): from the tables, and
+/// from what follows them.
+macro_rules! select_hold_rows {
     ($mysql:expr, $sqlite:expr, $rest:literal) => {
-        select!(
-            concat!(select_rows!(), $mysql, "
+        select_holds!(
+            concat!(select_hold_rows!(), $mysql, "
                 STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = h.stock_id
                 LEFT JOIN stock_customer_orders AS c FORCE INDEX (PRIMARY) ON c.order_id = h.order_id AND c.position = 0
                 ", $rest),
-            concat!(select_rows!(), $sqlite, "
+            concat!(select_hold_rows!(), $sqlite, "
                 CROSS JOIN product_stocks AS s ON s.id = h.stock_id
                 LEFT JOIN stock_customer_orders AS c ON c.order_id = h.order_id AND c.position = 0
                 ", $rest)
@@ -42,14 +42,14 @@ pub(super) mod rows;
 pub(super) mod search;
 pub(super) mod writes;
 
-use super::db::row::{Row, damaged};
+use super::db::row::{Row, damaged_column};
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
 use crate::domain::request::OrderId;
 
 /// Holds by their order and the number of their record.
-const BY_NUMBERS: Sql = select!(
+const SELECT_HOLDS_BY_RECORD_AND_ORDER: Sql = select_holds!(
     concat!(
         "FROM (SELECT o, s FROM JSON_TABLE(?, '$[*]' COLUMNS (
             o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', s BIGINT PATH '$[1]')) AS listed
@@ -66,7 +66,7 @@ const BY_NUMBERS: Sql = select!(
 );
 
 /// The units of all holds of a record. In MySQL a sum of integers is a decimal, hence the casts.
-const SUM: Sql = Sql::same(
+const SUM_HOLDS_OF_RECORD: Sql = Sql::portable(
     "SELECT CAST(COALESCE(SUM(locked), 0) AS SIGNED) AS locked, CAST(COALESCE(SUM(reserved), 0) AS SIGNED) AS reserved
     FROM stock_holds WHERE stock_id = ?",
 );
@@ -79,12 +79,15 @@ impl Store {
         wanted: &[(u64, OrderId)],
     ) -> Result<Vec<Hold>, StoreError> {
         let read = |wanted: Vec<_>| async move {
-            let found = self.find(by_numbers(&wanted), hold).await?.into_iter();
+            let found = self
+                .find(select_by_record_and_order(&wanted), parse_hold)
+                .await?
+                .into_iter();
             let keyed = |hold: Hold| ((hold.stock_id, hold.order_id.clone()), hold);
             Ok(found.map(keyed).collect())
         };
         let found = self.shared.holds.run(wanted, read).await?;
-        let mut own = Vec::from_iter(wanted.iter().filter_map(|it| found.get(it)).cloned());
+        let mut own = Vec::from_iter(wanted.iter().filter_map(|key| found.get(key)).cloned());
         own.sort_by(|a, b| (&a.order_id, a.stock_id).cmp(&(&b.order_id, b.stock_id)));
         Ok(own)
     }
@@ -93,41 +96,42 @@ impl Store {
 impl Transaction {
     /// The holds of these orders of these records, also closed ones.
     pub async fn find_holds(&mut self, places: &[(u64, OrderId)]) -> Result<Vec<Hold>, StoreError> {
-        self.find(by_numbers(places), hold).await
+        self.find(select_by_record_and_order(places), parse_hold)
+            .await
     }
 
     /// The sums of a record's holds.
     pub async fn holds_sum(&mut self, stock_id: u64) -> Result<Held, StoreError> {
-        let statement = Statement::new(&SUM, [stock_id.into()]);
-        held(&self.session.one(statement).await?)
+        let statement = Statement::new(&SUM_HOLDS_OF_RECORD, [stock_id.into()]);
+        parse_held(&self.session.fetch_one(statement).await?)
     }
 }
 
-fn by_numbers(wanted: &[(u64, OrderId)]) -> Statement<'static> {
+fn select_by_record_and_order(wanted: &[(u64, OrderId)]) -> Statement<'static> {
     let rows = wanted.iter();
-    Statement::new(&BY_NUMBERS, [])
-        .rows(rows.map(|(stock_id, order)| (Hex(order.as_str()), *stock_id)))
+    Statement::new(&SELECT_HOLDS_BY_RECORD_AND_ORDER, [])
+        .bind_rows(rows.map(|(stock_id, order)| (Hex(order.as_str()), *stock_id)))
 }
 
-pub(super) fn hold(row: &Row) -> Result<Hold, StoreError> {
+pub(super) fn parse_hold(row: &Row) -> Result<Hold, StoreError> {
     let name = row.string("state")?;
     let state = HoldState::ALL
         .into_iter()
         .find(|state| state.name() == name);
     Ok(Hold {
-        id: Some(row.serial()?),
+        id: Some(row.row_id()?),
         order_id: OrderId::stored(row.string("order_id")?),
         stock_id: row.unsigned("stock_id")?,
         key: row.key()?,
-        held: held(row)?,
-        state: state.ok_or_else(|| damaged("state", &name))?,
+        held: parse_held(row)?,
+        state: state.ok_or_else(|| damaged_column("state", &name))?,
         expiry: row.time("expires_at")?.map_or(Expiry::Never, Expiry::At),
         lapsed: row.unsigned("lapsed")? != 0,
     })
 }
 
 /// The units of one hold, or of several together.
-fn held(row: &Row) -> Result<Held, StoreError> {
+fn parse_held(row: &Row) -> Result<Held, StoreError> {
     Ok(Held {
         locked: row.unsigned("locked")?,
         reserved: row.unsigned("reserved")?,

@@ -4,17 +4,17 @@ use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError};
 
-const FIND: Sql =
-    Sql::same("SELECT address, certificate FROM stock_instances WHERE public_key = ?");
+const SELECT_INSTANCE: Sql =
+    Sql::portable("SELECT address, certificate FROM stock_instances WHERE public_key = ?");
 
-const RENEW: Sql = Sql {
+const UPSERT_INSTANCE: Sql = Sql {
     mysql: "INSERT INTO stock_instances (public_key, address, certificate, renewed_at) VALUES (?, ?, ?, UTC_TIMESTAMP(6))
         ON DUPLICATE KEY UPDATE address = VALUES(address), renewed_at = UTC_TIMESTAMP(6)",
     sqlite: "REPLACE INTO stock_instances (public_key, address, certificate, renewed_at)
         VALUES (?, ?, ?, strftime('%Y-%m-%d %H:%M:%f', 'now'))",
 };
 
-const FORGET: Sql = Sql {
+const DELETE_STALE_INSTANCES: Sql = Sql {
     mysql: "DELETE FROM stock_instances WHERE renewed_at < UTC_TIMESTAMP(6) - INTERVAL 10 MINUTE",
     sqlite: "DELETE FROM stock_instances WHERE renewed_at < strftime('%Y-%m-%d %H:%M:%f', 'now', '-10 minutes')",
 };
@@ -34,8 +34,8 @@ impl Store {
         &self,
         public_key: &str,
     ) -> Result<Option<Endpoint>, StoreError> {
-        let statement = Statement::new(&FIND, [public_key.into()]);
-        Ok(self.find(statement, endpoint).await?.pop())
+        let statement = Statement::new(&SELECT_INSTANCE, [public_key.into()]);
+        Ok(self.find(statement, parse_endpoint).await?.pop())
     }
 
     /// Adds or renews the row of an instance, and deletes those that were not renewed for ten
@@ -45,17 +45,19 @@ impl Store {
         public_key: &str,
         endpoint: &Endpoint,
     ) -> Result<(), StoreError> {
-        let renew = Statement::new(&RENEW, [public_key.into()])
+        let renew = Statement::new(&UPSERT_INSTANCE, [public_key.into()])
             .bind(endpoint.address.as_str())
             .bind(endpoint.certificate.as_deref());
         self.execute(renew).await?;
-        self.execute(Statement::new(&FORGET, [])).await.map(drop)
+        self.execute(Statement::new(&DELETE_STALE_INSTANCES, []))
+            .await
+            .map(drop)
     }
 }
 
-fn endpoint(row: &Row) -> Result<Endpoint, StoreError> {
+fn parse_endpoint(row: &Row) -> Result<Endpoint, StoreError> {
     Ok(Endpoint {
         address: row.string("address")?,
-        certificate: row.text("certificate")?,
+        certificate: row.optional_string("certificate")?,
     })
 }

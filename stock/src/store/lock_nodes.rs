@@ -11,17 +11,18 @@ use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError};
 
 /// The lock nodes that the instances have agreed on.
-const LOCK_NODES: Sql = Sql::same("SELECT nodes, max_ttl_ms FROM stock_lock_nodes WHERE id = 1");
+const SELECT_LOCK_NODES: Sql =
+    Sql::portable("SELECT nodes, max_ttl_ms FROM stock_lock_nodes WHERE id = 1");
 
 /// Adds lock nodes if there are none.
-const AGREE: Sql = Sql {
+const INSERT_LOCK_NODES_IF_MISSING: Sql = Sql {
     mysql: "INSERT IGNORE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)",
     sqlite: "INSERT OR IGNORE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)",
 };
 
 /// Replaces the lock nodes.
-const ADOPT: Sql =
-    Sql::same("REPLACE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)");
+const REPLACE_LOCK_NODES: Sql =
+    Sql::portable("REPLACE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)");
 
 /// A list of lock nodes and its longest lease, short enough to compare and store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,28 +65,31 @@ impl Store {
         if let Some(agreed) = self.agreed_lock_nodes().await? {
             return Ok(agreed);
         }
-        self.execute(of_nodes(&AGREE, mine)).await?;
+        self.execute(bind_lock_nodes(&INSERT_LOCK_NODES_IF_MISSING, mine))
+            .await?;
         let agreed = self.agreed_lock_nodes().await?;
         agreed.ok_or_else(|| Cause::RowMissing.into())
     }
 
     /// Replaces the lock nodes that the instances on this database have agreed on.
     pub async fn adopt_lock_nodes(&self, mine: &LockNodes) -> Result<(), StoreError> {
-        self.execute(of_nodes(&ADOPT, mine)).await.map(drop)
+        self.execute(bind_lock_nodes(&REPLACE_LOCK_NODES, mine))
+            .await
+            .map(drop)
     }
 
     /// The lock nodes that the instances on this database have agreed on, if any have.
     pub(crate) async fn agreed_lock_nodes(&self) -> Result<Option<LockNodes>, StoreError> {
-        let found = self.find(Statement::new(&LOCK_NODES, []), lock_nodes);
+        let found = self.find(Statement::new(&SELECT_LOCK_NODES, []), parse_lock_nodes);
         Ok(found.await?.pop())
     }
 }
 
-fn of_nodes<'a>(sql: &'static Sql, nodes: &'a LockNodes) -> Statement<'a> {
+fn bind_lock_nodes<'a>(sql: &'static Sql, nodes: &'a LockNodes) -> Statement<'a> {
     Statement::new(sql, [nodes.nodes.as_str().into(), nodes.max_ttl_ms.into()])
 }
 
-fn lock_nodes(row: &Row) -> Result<LockNodes, StoreError> {
+fn parse_lock_nodes(row: &Row) -> Result<LockNodes, StoreError> {
     Ok(LockNodes {
         nodes: row.string("nodes")?,
         max_ttl_ms: row.unsigned("max_ttl_ms")?,

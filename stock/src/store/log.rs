@@ -1,7 +1,7 @@
 //! The table `product_stock_logs`: an entry for each change.
 
-/// The columns that a writer fills, in the order of [`of_entry`].
-macro_rules! columns {
+/// The columns that a writer fills, in the order of [`entry_values`].
+macro_rules! log_columns {
     () => {
         "stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
             before_stock, before_available, before_locked, before_reserved,
@@ -14,7 +14,7 @@ pub(super) mod lists;
 
 use std::time::Duration;
 
-use super::db::row::{Row, damaged};
+use super::db::row::{Row, damaged_column};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold_row::LostLine;
@@ -25,14 +25,14 @@ use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 
 /// How many entries one statement adds. With the longest notes they have two megabytes, which every
 /// server accepts.
-const AT_ONCE: usize = 1_000;
+const MAX_ENTRIES_PER_INSERT: usize = 1_000;
 
 /// NOTE: on MySQL and MariaDB the rows must follow `VALUES`. An `INSERT … SELECT` skips numbers,
 /// which the change feed takes for gaps. The feed also finds running statements by the pattern
 /// `%INSERT%product_stock_logs%`.
-const APPEND: Sql = Sql {
-    mysql: concat!("INSERT INTO product_stock_logs (", columns!(), ") VALUES ?"),
-    sqlite: concat!("INSERT INTO product_stock_logs (", columns!(), ")
+const INSERT_ENTRIES: Sql = Sql {
+    mysql: concat!("INSERT INTO product_stock_logs (", log_columns!(), ") VALUES ?"),
+    sqlite: concat!("INSERT INTO product_stock_logs (", log_columns!(), ")
         SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
             value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12, value ->> 13, value ->> 14,
             value ->> 15, value ->> 16, value ->> 17, value ->> 18, value ->> 19, value ->> 20, value ->> 21,
@@ -40,24 +40,24 @@ const APPEND: Sql = Sql {
         FROM json_each(?)"),
 };
 
-const OF_REQUEST: Sql = Sql::same(concat!(
+const SELECT_ENTRIES_OF_REQUEST: Sql = Sql::portable(concat!(
     "SELECT ",
-    columns!(),
+    log_columns!(),
     "FROM product_stock_logs WHERE request_id = ?"
 ));
 
 /// Not sorted: no row is locked, and MariaDB would need a temporary file.
-const OF_REQUESTS: Sql = Sql {
+const SELECT_ENTRIES_OF_REQUESTS: Sql = Sql {
     mysql: concat!(
         "SELECT ",
-        columns!(),
+        log_columns!(),
         "FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
         STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request) ON request_id = ",
         unhex!(ascii, "k.i")
     ),
     sqlite: concat!(
         "SELECT ",
-        columns!(),
+        log_columns!(),
         "FROM (SELECT value ->> 0 AS i FROM json_each(?)) AS k
         CROSS JOIN product_stock_logs ON request_id = ",
         unhex!(sqlite, "i")
@@ -65,7 +65,7 @@ const OF_REQUESTS: Sql = Sql {
 };
 
 /// The age of a request's first entry in microseconds, by the database's clock.
-const AGE: Sql = Sql {
+const SELECT_REQUEST_AGE: Sql = Sql {
     mysql: "SELECT GREATEST(0, TIMESTAMPDIFF(MICROSECOND, created_at, UTC_TIMESTAMP(6))) AS age
         FROM product_stock_logs WHERE request_id = ? AND position = 0",
     sqlite: "SELECT MAX(0, CAST((julianday('now') - julianday(created_at)) * 86400000000 AS INTEGER)) AS age
@@ -73,7 +73,7 @@ const AGE: Sql = Sql {
 };
 
 /// Removes log entries by number.
-const DELETE: Sql = Sql {
+const DELETE_ENTRIES: Sql = Sql {
     mysql: "DELETE product_stock_logs
         FROM (SELECT i FROM JSON_TABLE(?, '$[*]' COLUMNS (i BIGINT PATH '$[0]')) AS listed
             ORDER BY i LIMIT 1000000) AS k
@@ -85,7 +85,9 @@ impl Store {
     /// The log entries of these requests: those of one request together and in order. Locks
     /// nothing, so a request that is being applied may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
-        Ok(without_notes(self.find(of_requests(ids), entry).await?))
+        Ok(without_notes(
+            self.find(select_by_requests(ids), parse_entry).await?,
+        ))
     }
 
     /// How long ago a request was logged. `None` if it was not.
@@ -93,7 +95,7 @@ impl Store {
         &self,
         id: &RequestId,
     ) -> Result<Option<Duration>, StoreError> {
-        let statement = Statement::new(&AGE, [id.as_str().into()]);
+        let statement = Statement::new(&SELECT_REQUEST_AGE, [id.as_str().into()]);
         let micros = self.find(statement, |row| row.unsigned("age")).await?.pop();
         Ok(micros.map(Duration::from_micros))
     }
@@ -103,17 +105,19 @@ impl Transaction {
     /// The log entries of these requests: those of one request together and in order. If the rows
     /// are locked before, no other transaction can apply one of them.
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
-        Ok(without_notes(self.find(of_requests(ids), entry).await?))
+        Ok(without_notes(
+            self.find(select_by_requests(ids), parse_entry).await?,
+        ))
     }
 
     /// Returns the statements that add these entries. The caller runs them in this transaction.
     pub(super) fn append_to_log<'a>(&mut self, entries: &'a [Entry]) -> Vec<Statement<'a>> {
         if let Some(entry) = entries.last() {
-            self.session.identify_by((&entry.change).into());
+            self.session.identify_commit_by((&entry.change).into());
         }
-        let statements = entries.chunks(AT_ONCE).map(|entries| {
-            let rows = Value::Tuples(entries.iter().map(of_entry).collect());
-            Statement::new(&APPEND, [rows]).must_write(entries.len())
+        let statements = entries.chunks(MAX_ENTRIES_PER_INSERT).map(|entries| {
+            let rows = Value::Tuples(entries.iter().map(entry_values).collect());
+            Statement::new(&INSERT_ENTRIES, [rows]).must_write(entries.len())
         });
         statements.collect()
     }
@@ -121,47 +125,48 @@ impl Transaction {
 
 /// A statement that removes the entries with these numbers.
 pub(super) fn delete(numbers: &[u64]) -> Statement<'static> {
-    Statement::new(&DELETE, []).rows(numbers.iter().map(|number| [number]))
+    Statement::new(&DELETE_ENTRIES, []).bind_rows(numbers.iter().map(|number| [number]))
 }
 
 /// A statement that finds the entries of requests.
-pub(super) fn of_requests(ids: &[RequestId]) -> Statement<'_> {
+pub(super) fn select_by_requests(ids: &[RequestId]) -> Statement<'_> {
     match ids {
-        [id] => Statement::new(&OF_REQUEST, [id.as_str().into()]),
-        ids => Statement::new(&OF_REQUESTS, []).rows(ids.iter().map(|id| [Hex(id.as_str())])),
+        [id] => Statement::new(&SELECT_ENTRIES_OF_REQUEST, [id.as_str().into()]),
+        ids => Statement::new(&SELECT_ENTRIES_OF_REQUESTS, [])
+            .bind_rows(ids.iter().map(|id| [Hex(id.as_str())])),
     }
 }
 
 /// Sorts entries by request, and those of a request in the order of its changes.
-pub(super) fn by_request(mut entries: Vec<Entry>) -> Vec<Entry> {
+pub(super) fn sorted_by_request(mut entries: Vec<Entry>) -> Vec<Entry> {
     entries.sort_unstable_by_key(|entry| (entry.change.request_id.clone(), entry.change.position));
     entries
 }
 
 fn without_notes(entries: Vec<Entry>) -> Vec<LogEntry> {
-    let entries = by_request(entries).into_iter();
+    let entries = sorted_by_request(entries).into_iter();
     entries.map(|entry| entry.change).collect()
 }
 
-pub(super) fn entry(row: &Row) -> Result<Entry, StoreError> {
+pub(super) fn parse_entry(row: &Row) -> Result<Entry, StoreError> {
     let note = Note {
-        reason: row.text("reason")?.map(Reason::stored),
-        reference: row.text("reference")?.map(Reference::stored),
-        asked: row.text("asked")?,
+        reason: row.optional_string("reason")?.map(Reason::stored),
+        reference: row.optional_string("reference")?.map(Reference::stored),
+        asked: row.optional_string("asked")?,
     };
-    let lost_lines = row.text("lost_lines")?.map(|json| {
-        let lines = lost_lines(&json);
-        lines.ok_or_else(|| damaged("lost_lines", &json))
+    let lost_lines = row.optional_string("lost_lines")?.map(|json| {
+        let lines = parse_lost_lines(&json);
+        lines.ok_or_else(|| damaged_column("lost_lines", &json))
     });
     Ok(Entry {
-        change: change(row)?,
+        change: parse_change(row)?,
         note,
         lost_lines: lost_lines.transpose()?.unwrap_or_default(),
     })
 }
 
-/// Reads what [`of_lost_lines`] has written.
-fn lost_lines(json: &str) -> Option<Vec<LostLine>> {
+/// Reads what [`lost_lines_value`] has written.
+fn parse_lost_lines(json: &str) -> Option<Vec<LostLine>> {
     let lines: Vec<(u64, u64, Option<u64>)> = serde_json::from_str(json).ok()?;
     let lines = lines.into_iter().map(|(variant, warehouse, quantity)| {
         let key = StockKey::new(variant, warehouse).ok()?;
@@ -171,7 +176,7 @@ fn lost_lines(json: &str) -> Option<Vec<LostLine>> {
 }
 
 /// The variant, the warehouse and the quantity of each line, as JSON. NULL if there is none.
-fn of_lost_lines(lines: &[LostLine]) -> Value<'static> {
+fn lost_lines_value(lines: &[LostLine]) -> Value<'static> {
     let numbers = |LostLine { key, quantity }: &LostLine| {
         (key.variant_id.get(), key.warehouse_id.get(), *quantity)
     };
@@ -179,8 +184,8 @@ fn of_lost_lines(lines: &[LostLine]) -> Value<'static> {
     Value::Text((!lines.is_empty()).then(|| json().into()))
 }
 
-fn change(row: &Row) -> Result<LogEntry, StoreError> {
-    let expires_in = row.optional("expires_in")?;
+fn parse_change(row: &Row) -> Result<LogEntry, StoreError> {
+    let expires_in = row.optional_unsigned("expires_in")?;
     let expires_in = expires_in.map(ExpiresIn::seconds).transpose();
     let action = row.string("action")?;
     Ok(LogEntry {
@@ -188,12 +193,14 @@ fn change(row: &Row) -> Result<LogEntry, StoreError> {
         key: row.key()?,
         request_id: RequestId::stored(row.string("request_id")?),
         position: u32::try_from(row.unsigned("position")?)
-            .map_err(|error| damaged("position", &error))?,
-        order_id: row.text("order_id")?.map(OrderId::stored),
-        expires_in: expires_in.map_err(|error| damaged("expires_in", &error))?,
-        action: action.parse().map_err(|_| damaged("action", &action))?,
+            .map_err(|error| damaged_column("position", &error))?,
+        order_id: row.optional_string("order_id")?.map(OrderId::stored),
+        expires_in: expires_in.map_err(|error| damaged_column("expires_in", &error))?,
+        action: action
+            .parse()
+            .map_err(|_| damaged_column("action", &action))?,
         quantity: Quantity::new(row.unsigned("quantity")?)
-            .map_err(|error| damaged("quantity", &error))?,
+            .map_err(|error| damaged_column("quantity", &error))?,
         before: row.levels([
             "before_stock",
             "before_available",
@@ -206,12 +213,12 @@ fn change(row: &Row) -> Result<LogEntry, StoreError> {
             "after_locked",
             "after_reserved",
         ])?,
-        fence: row.optional("fence")?,
+        fence: row.optional_unsigned("fence")?,
         version: row.unsigned("version")?,
     })
 }
 
-fn of_entry(entry: &Entry) -> Vec<Value<'_>> {
+fn entry_values(entry: &Entry) -> Vec<Value<'_>> {
     let Entry {
         change,
         note,
@@ -240,6 +247,6 @@ fn of_entry(entry: &Entry) -> Vec<Value<'_>> {
         note.reason.as_ref().map(Reason::as_str).into(),
         note.reference.as_ref().map(Reference::as_str).into(),
         note.asked.as_deref().into(),
-        of_lost_lines(lost_lines),
+        lost_lines_value(lost_lines),
     ]
 }

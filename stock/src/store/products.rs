@@ -18,7 +18,7 @@ use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{Change, RequestId};
 use crate::domain::unit_of_work::Rejection;
 
-const SET_PRODUCTS: Sql = Sql {
+const UPDATE_PRODUCT_IDS: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]', product BIGINT PATH '$[1]')) AS n
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = n.id SET s.product_id = n.product",
     sqlite: "UPDATE product_stocks SET product_id = n.product
@@ -63,7 +63,7 @@ impl Transaction {
         products: &HashMap<Id, Id>,
         reason: &Reason,
     ) -> Result<(), StoreError> {
-        self.pass_on_limits(rows, products).await?;
+        self.carry_over_limits(rows, products).await?;
         let mut moves = Vec::new();
         let mut versions = Vec::new();
         let mut entries = Vec::new();
@@ -72,9 +72,9 @@ impl Transaction {
             after.record.version += 1;
             moves.push([row.record.id, products[&row.record.key.variant_id].get()]);
             versions.push(RowWrite::new(row, after));
-            entries.push(entry(&after.record, reason));
+            entries.push(regroup_entry(&after.record, reason));
         }
-        let mut statements = vec![Statement::new(&SET_PRODUCTS, []).rows(moves)];
+        let mut statements = vec![Statement::new(&UPDATE_PRODUCT_IDS, []).bind_rows(moves)];
         statements.extend(writes::update(&versions));
         statements.extend(self.append_to_log(&entries));
         self.execute_all(statements).await
@@ -82,7 +82,7 @@ impl Transaction {
 }
 
 /// NOTE: this must not be a plain reset, which would say that the stock was counted.
-fn entry(record: &StockRecord, reason: &Reason) -> Entry {
+fn regroup_entry(record: &StockRecord, reason: &Reason) -> Entry {
     let units = |units| Quantity::new(units).expect("no level is larger than a quantity");
     let removal = Change::remove(record.key, units(0)).reason(reason.clone());
     let change = LogEntry {

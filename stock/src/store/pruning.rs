@@ -6,13 +6,13 @@ use std::time::{Duration, SystemTime};
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
-use super::feed::pruned::Account;
+use super::feed::pruned::PruningLedger;
 use super::feed::{ChangeCursor, Head};
-use super::records::writes::note_pruned;
+use super::records::writes::update_pruned_versions;
 use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;
 
-const OLDEST_LOGS: Sql = Sql {
+const SELECT_OLDEST_ENTRIES: Sql = Sql {
     mysql: concat!(
         "SELECT id, request_id, stock_id, variant_id, warehouse_id, version, ",
         micros!(mysql, "created_at"),
@@ -29,9 +29,9 @@ const OLDEST_LOGS: Sql = Sql {
 
 /// Takes requests, each with the number of its first entry, and adds the number of its last one.
 ///
-/// NOTE: this must not be a subquery of [`OLDEST_LOGS`]. MySQL would then read a whole basket for
-/// each of its entries.
-const LAST_ENTRIES: Sql = Sql {
+/// NOTE: this must not be a subquery of [`SELECT_OLDEST_ENTRIES`]. MySQL would then read a whole
+/// basket for each of its entries.
+const SELECT_LAST_ENTRY_IDS: Sql = Sql {
     mysql: concat!("SELECT k.first_id, (SELECT MAX(id) FROM product_stock_logs FORCE INDEX (product_stock_logs_request)
             WHERE request_id = ", unhex!(ascii, "k.request"), ") AS last_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (request VARCHAR(128) CHARACTER SET ascii PATH '$[0]', first_id BIGINT PATH '$[1]')) AS k"),
@@ -72,14 +72,14 @@ impl Store {
         let head = self.feed_head(&Head::default()).await?.decided;
         let mut session = self.transactions.session().await?.begin().await?;
         // The change feed must know which log ids were pruned. On MySQL, a missing id may also just
-        // be unused, so record the pruned ids in `Account`. SQLite uses every id, so all ids below
-        // its oldest entry were pruned.
-        let account = if self.has_log_gaps() {
-            Some(Account::lock(&mut session, &head).await?)
+        // be unused, so record the pruned ids in `PruningLedger`. SQLite uses every id, so all ids
+        // below its oldest entry were pruned.
+        let ledger = if self.has_log_gaps() {
+            Some(PruningLedger::lock(&mut session, &head).await?)
         } else {
             None
         };
-        let oldest = oldest_requests(&mut session, before, size, &head).await?;
+        let oldest = find_prunable_entries(&mut session, before, size, &head).await?;
         if oldest.is_empty() {
             session.rollback().await?;
             return Ok(0);
@@ -87,11 +87,15 @@ impl Store {
         let versions = oldest
             .iter()
             .map(|old| (old.key, [old.stock_id, old.version]));
-        session.execute(note_pruned(versions.collect())).await?;
+        session
+            .execute(update_pruned_versions(versions.collect()))
+            .await?;
         let ids: Vec<_> = oldest.iter().map(|old| old.id).collect();
         let deleted = session.execute(log::delete(&ids)).await?;
-        if let Some(account) = account {
-            account.note(&mut session, &head, &ids, deleted).await?;
+        if let Some(ledger) = ledger {
+            ledger
+                .note_pruned(&mut session, &head, &ids, deleted)
+                .await?;
         }
         session.commit().await?;
         Ok(oldest.len() as u64)
@@ -109,9 +113,9 @@ struct OldEntry {
 }
 
 impl OldEntry {
-    fn of(row: &Row) -> Result<Self, StoreError> {
+    fn from_row(row: &Row) -> Result<Self, StoreError> {
         Ok(Self {
-            id: row.serial()?,
+            id: row.row_id()?,
             request_id: row.string("request_id")?,
             key: row.key()?,
             stock_id: row.unsigned("stock_id")?,
@@ -124,7 +128,7 @@ impl OldEntry {
 /// A page of the oldest entries, and as many more as complete their requests. A transaction writes
 /// many requests, with the entries of one between those of others. The page ends at the head of the
 /// change feed.
-async fn oldest_requests(
+async fn find_prunable_entries(
     session: &mut Session,
     before: SystemTime,
     size: PageSize,
@@ -134,15 +138,18 @@ async fn oldest_requests(
     let mut limit = page;
     loop {
         let found = session
-            .all(Statement::new(&OLDEST_LOGS, [limit.into()]))
+            .fetch_all(Statement::new(&SELECT_OLDEST_ENTRIES, [limit.into()]))
             .await?;
-        let mut entries: Vec<_> = found.iter().map(OldEntry::of).collect::<Result<_, _>>()?;
+        let mut entries: Vec<_> = found
+            .iter()
+            .map(OldEntry::from_row)
+            .collect::<Result<_, _>>()?;
         let old = entries
             .iter()
             .take_while(|entry| entry.created_at < Some(before) && head.contains(entry.id))
             .count();
-        let last_ids = last_ids(session, &entries[..old]).await?;
-        let whole = whole_requests(&entries[..old], &last_ids, page);
+        let last_ids = find_last_ids(session, &entries[..old]).await?;
+        let whole = whole_requests_len(&entries[..old], &last_ids, page);
         if whole == 0
             && let Some(obstacle) = entries.get(old)
         {
@@ -157,7 +164,7 @@ async fn oldest_requests(
 }
 
 /// Maps the number of each request's first entry to the number of its last one.
-async fn last_ids(
+async fn find_last_ids(
     session: &mut Session,
     entries: &[OldEntry],
 ) -> Result<HashMap<u64, u64>, StoreError> {
@@ -168,11 +175,11 @@ async fn last_ids(
     let requests = first_ids
         .into_iter()
         .map(|(request, id)| (Hex(request), id));
-    let statement = Statement::new(&LAST_ENTRIES, []).rows(requests);
+    let statement = Statement::new(&SELECT_LAST_ENTRY_IDS, []).bind_rows(requests);
     let mut last_ids = HashMap::new();
-    for row in session.all(statement).await? {
+    for row in session.fetch_all(statement).await? {
         // The entries are gone if an older version has pruned them in the meantime.
-        let last_id = row.optional("last_id")?.unwrap_or_default();
+        let last_id = row.optional_unsigned("last_id")?.unwrap_or_default();
         last_ids.insert(row.unsigned("first_id")?, last_id);
     }
     Ok(last_ids)
@@ -194,7 +201,7 @@ fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
 
 /// How many of these entries are a page of whole requests: the fewest that fill one, otherwise as
 /// many as possible.
-fn whole_requests(entries: &[OldEntry], last_ids: &HashMap<u64, u64>, page: u64) -> usize {
+fn whole_requests_len(entries: &[OldEntry], last_ids: &HashMap<u64, u64>, page: u64) -> usize {
     let mut last = 0;
     let mut whole = 0;
     for (count, entry) in (1..).zip(entries) {
@@ -224,7 +231,7 @@ mod tests {
             created_at: None,
         };
         let entries = Vec::from_iter((1..).take(lasts.len()).map(old));
-        whole_requests(&entries, &(1..).zip(lasts.iter().copied()).collect(), page)
+        whole_requests_len(&entries, &(1..).zip(lasts.iter().copied()).collect(), page)
     }
 
     #[test]

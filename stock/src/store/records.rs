@@ -3,7 +3,7 @@
 //! SQLite locks the whole file for a writer, so its statements lock no rows.
 
 /// The columns of a whole row of `product_stocks AS s`.
-macro_rules! columns {
+macro_rules! record_columns {
     () => {
         "s.id, product_id, s.variant_id, s.warehouse_id, stock, available_stock, locked_stock, reserved_stock,
             version, fence, held_locked, held_reserved, pruned_version, resident_epoch "
@@ -11,23 +11,23 @@ macro_rules! columns {
 }
 
 /// Makes the statements that read records by their keys.
-macro_rules! by_keys {
+macro_rules! select_by_keys {
     ($lock:literal) => {
-        by_keys!("SELECT ", $lock)
+        select_by_keys!("SELECT ", $lock)
     };
     ($select:expr, $lock:literal) => {
-        ByKeys {
+        SqlByKeys {
             one: Sql {
-                mysql: concat!($select, columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ? ", $lock),
-                sqlite: concat!("SELECT ", columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ?"),
+                mysql: concat!($select, record_columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ? ", $lock),
+                sqlite: concat!("SELECT ", record_columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ?"),
             },
             several: Sql {
-                mysql: concat!($select, columns!(),
+                mysql: concat!($select, record_columns!(),
                     "FROM (SELECT v, w FROM JSON_TABLE(?, '$[*]' COLUMNS (v BIGINT PATH '$[0]', w BIGINT PATH '$[1]')) AS listed
                         ORDER BY v, w LIMIT 1000000) AS k
                     STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key)
                         ON s.variant_id = k.v AND s.warehouse_id = k.w ", $lock),
-                sqlite: concat!("SELECT ", columns!(),
+                sqlite: concat!("SELECT ", record_columns!(),
                     "FROM (SELECT value ->> 0 AS v, value ->> 1 AS w FROM json_each(?)) AS k
                     CROSS JOIN product_stocks AS s ON variant_id = v AND warehouse_id = w ORDER BY variant_id, warehouse_id"),
             },
@@ -40,18 +40,18 @@ pub(super) mod writes;
 
 pub(crate) use self::lists::{PrefixSearch, Search};
 use super::db::row::Row;
-use super::db::statement::{Sql, Statement, distinct};
+use super::db::statement::{Sql, Statement, sorted_distinct};
 use super::{MAX_PAGE, PageSize, Store, StoreError, Transaction};
 use crate::domain::hold::Held;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::timing::select_within;
 
-const READ: ByKeys = by_keys!("");
-const LOCK: ByKeys = by_keys!("FOR UPDATE");
-const LOCK_FREE: ByKeys = by_keys!("FOR UPDATE SKIP LOCKED");
-const LOCK_SOON: ByKeys = by_keys!(select_within!(short), "FOR UPDATE");
-const LOCK_BUSY: ByKeys = by_keys!(select_within!(medium), "FOR UPDATE");
+const SELECT_RECORDS: SqlByKeys = select_by_keys!("");
+const LOCK_RECORDS: SqlByKeys = select_by_keys!("FOR UPDATE");
+const LOCK_RECORDS_SKIP_LOCKED: SqlByKeys = select_by_keys!("FOR UPDATE SKIP LOCKED");
+const LOCK_RECORDS_SHORT_WAIT: SqlByKeys = select_by_keys!(select_within!(short), "FOR UPDATE");
+const LOCK_RECORDS_MEDIUM_WAIT: SqlByKeys = select_by_keys!(select_within!(medium), "FOR UPDATE");
 
 /// How long a transaction waits for rows that other transactions have locked. `timing.rs` has the
 /// times.
@@ -68,17 +68,17 @@ pub(crate) enum LockWait {
 }
 
 /// A statement for a record by its key, and one for records in the order of their keys.
-struct ByKeys {
+struct SqlByKeys {
     one: Sql,
     several: Sql,
 }
 
-impl ByKeys {
-    fn of(&'static self, keys: &[StockKey]) -> Statement<'static> {
+impl SqlByKeys {
+    fn for_keys(&'static self, keys: &[StockKey]) -> Statement<'static> {
         let numbers = |key: &StockKey| [key.variant_id.get(), key.warehouse_id.get()];
         match keys {
             [key] => Statement::new(&self.one, numbers(key).map(Into::into)),
-            keys => Statement::new(&self.several, []).rows(keys.iter().map(numbers)),
+            keys => Statement::new(&self.several, []).bind_rows(keys.iter().map(numbers)),
         }
     }
 }
@@ -91,7 +91,8 @@ impl Store {
 
     /// The rows of those records that exist, sorted by key. Locks nothing.
     pub async fn read_many(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(READ.of(keys), stock_row).await
+        self.find(SELECT_RECORDS.for_keys(keys), parse_stock_row)
+            .await
     }
 
     /// The rows of those records that exist, in the order of `keys`. Callers that wait together
@@ -104,7 +105,7 @@ impl Store {
             return Ok(Vec::new());
         }
         let read = |keys: Vec<_>| async move {
-            let rows = self.read_many(&distinct(keys.into_iter())).await?;
+            let rows = self.read_many(&sorted_distinct(keys.into_iter())).await?;
             Ok(rows.into_iter().map(|row| (row.record.key, row)).collect())
         };
         let found = self.shared.rows.run(keys, read).await?;
@@ -117,7 +118,7 @@ impl Store {
     /// Whether a record exists. Callers that wait together share the query.
     pub(crate) async fn has_record(&self, key: StockKey) -> Result<bool, StoreError> {
         let read = |keys: Vec<_>| async move {
-            let found = self.find(READ.of(&keys), Row::key).await?;
+            let found = self.find(SELECT_RECORDS.for_keys(&keys), Row::key).await?;
             Ok(found.into_iter().collect())
         };
         Ok(self.shared.records.run(&[key], read).await?.contains(&key))
@@ -127,9 +128,14 @@ impl Store {
     /// page of records, so the list can be incomplete.
     pub(crate) async fn warehouses_of(&self, variant_id: Id) -> Result<Vec<Id>, StoreError> {
         let read = |variant_ids: Vec<Id>| async move {
-            let variant_ids = distinct(variant_ids.into_iter());
+            let variant_ids = sorted_distinct(variant_ids.into_iter());
             let page = self.list_variants(&variant_ids, None, None, PageSize::clamped(MAX_PAGE));
-            Ok(page.await?.items.iter().map(|it| it.item.key).collect())
+            Ok(page
+                .await?
+                .items
+                .iter()
+                .map(|record| record.item.key)
+                .collect())
         };
         let keys = self
             .shared
@@ -154,7 +160,7 @@ impl Transaction {
         keys: &[StockKey],
         wait: LockWait,
     ) -> Result<Vec<StockRow>, StoreError> {
-        self.find(lock(keys, wait), stock_row).await
+        self.find(lock_statement(keys, wait), parse_stock_row).await
     }
 
     /// Like [`lock_rows_with`](Self::lock_rows_with), but returns `None` if rows are still locked
@@ -174,25 +180,26 @@ impl Transaction {
     /// The rows of those records that exist, as they were last committed. Locks nothing and does
     /// not wait.
     pub async fn read_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(READ.of(keys), stock_row).await
+        self.find(SELECT_RECORDS.for_keys(keys), parse_stock_row)
+            .await
     }
 }
 
 /// A statement that locks the rows of these records, and returns them.
-pub(super) fn lock(keys: &[StockKey], wait: LockWait) -> Statement<'static> {
-    let statements: &'static ByKeys = match wait {
-        LockWait::Long => &LOCK,
-        LockWait::Medium => &LOCK_BUSY,
-        LockWait::Short => &LOCK_SOON,
-        LockWait::None => &LOCK_FREE,
+pub(super) fn lock_statement(keys: &[StockKey], wait: LockWait) -> Statement<'static> {
+    let statements: &'static SqlByKeys = match wait {
+        LockWait::Long => &LOCK_RECORDS,
+        LockWait::Medium => &LOCK_RECORDS_MEDIUM_WAIT,
+        LockWait::Short => &LOCK_RECORDS_SHORT_WAIT,
+        LockWait::None => &LOCK_RECORDS_SKIP_LOCKED,
     };
-    statements.of(keys)
+    statements.for_keys(keys)
 }
 
-pub(super) fn stock_row(row: &Row) -> Result<StockRow, StoreError> {
+pub(super) fn parse_stock_row(row: &Row) -> Result<StockRow, StoreError> {
     Ok(StockRow {
         record: StockRecord {
-            id: row.serial()?,
+            id: row.row_id()?,
             product_id: row.id("product_id")?,
             key: row.key()?,
             levels: row.levels(["stock", "available_stock", "locked_stock", "reserved_stock"])?,
@@ -204,6 +211,6 @@ pub(super) fn stock_row(row: &Row) -> Result<StockRow, StoreError> {
             reserved: row.unsigned("held_reserved")?,
         },
         pruned_version: row.unsigned("pruned_version")?,
-        resident_epoch: row.optional("resident_epoch")?,
+        resident_epoch: row.optional_unsigned("resident_epoch")?,
     })
 }

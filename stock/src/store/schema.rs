@@ -10,17 +10,17 @@ use super::db::{migrations, mysql, sqlite};
 use super::{Store, StoreError};
 
 /// The number of the row among the migrations that marks an unfinished `stock copy`.
-pub(super) const COPY_MARK: u64 = 0;
+pub(super) const COPY_MARK_VERSION: u64 = 0;
 
 /// Changes nothing. A server that rejects writes rejects this one too.
-const TRY_TO_WRITE: Sql = Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
+const NO_OP_UPDATE: Sql = Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
 /// The migrations that were begun.
-const MIGRATIONS: Sql =
-    Sql::same("SELECT version, description, success + 0 AS done FROM _sqlx_migrations");
+const SELECT_MIGRATIONS: Sql =
+    Sql::portable("SELECT version, description, success + 0 AS done FROM _sqlx_migrations");
 
 /// A migration that was begun.
-struct Begun {
+struct MigrationRow {
     version: u64,
     name: String,
     is_done: bool,
@@ -77,15 +77,18 @@ impl Store {
     pub(crate) async fn try_to_write(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
-            self.write_alone(Statement::new(&TRY_TO_WRITE, [])).await?;
+            self.execute_in_one_round_trip(Statement::new(&NO_OP_UPDATE, []))
+                .await?;
         }
         Ok(())
     }
 
     /// The part of [`check_schema`](Self::check_schema) that only reads.
     pub(crate) async fn check_migrations(&self) -> Result<bool, StoreError> {
-        let found = self.find(Statement::new(&MIGRATIONS, []), begun).await?;
-        if found.iter().any(|it| it.version == COPY_MARK) {
+        let found = self
+            .find(Statement::new(&SELECT_MIGRATIONS, []), parse_migration_row)
+            .await?;
+        if found.iter().any(|row| row.version == COPY_MARK_VERSION) {
             let reason = "a `stock copy` into it is unfinished; run that command again";
             return Err(MigrateError::Source(reason.into()).into());
         }
@@ -97,9 +100,9 @@ impl Store {
             .iter()
             .map(|migration| migration.version.cast_unsigned())
             .collect();
-        let newer = || found.iter().filter(|it| !known.contains(&it.version));
-        if let Some(Begun { version, name, .. }) =
-            newer().find(|it| it.name.starts_with("breaking"))
+        let newer = || found.iter().filter(|row| !known.contains(&row.version));
+        if let Some(MigrationRow { version, name, .. }) =
+            newer().find(|row| row.name.starts_with("breaking"))
         {
             return Err(StoreError::NewerSchema {
                 migration: format!("{version} {name}"),
@@ -107,7 +110,11 @@ impl Store {
         }
         let is_newer = newer().next().is_some();
         gauge!("stock_schema_is_newer").set(f64::from(is_newer));
-        let is_done = |version: u64| found.iter().any(|it| it.version == version && it.is_done);
+        let is_done = |version: u64| {
+            found
+                .iter()
+                .any(|row| row.version == version && row.is_done)
+        };
         match known.iter().find(|version| !is_done(**version)) {
             Some(&missing) => Err(StoreError::OlderSchema { missing }),
             None => Ok(is_newer),
@@ -115,8 +122,8 @@ impl Store {
     }
 }
 
-fn begun(row: &Row) -> Result<Begun, StoreError> {
-    Ok(Begun {
+fn parse_migration_row(row: &Row) -> Result<MigrationRow, StoreError> {
+    Ok(MigrationRow {
         version: row.unsigned("version")?,
         name: row.string("description")?,
         is_done: row.unsigned("done")? != 0,

@@ -9,10 +9,10 @@ use tokio::sync::OnceCell;
 use super::StoreError;
 
 /// A batch takes no further callers once it has so many keys.
-const MAX_KEYS: usize = 1_000;
+const MAX_KEYS_PER_BATCH: usize = 1_000;
 
 /// How long a batch waits for the query in flight. That query may hang on a dead connection.
-const MAX_WAIT: Duration = Duration::from_millis(100);
+const IN_FLIGHT_QUERY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Collects the keys of callers while a query is in flight. The next query reads all of them.
 ///
@@ -54,7 +54,7 @@ impl<K: Clone, V> SharedQuery<K, V> {
     where
         F: Future<Output = Result<V, StoreError>>,
     {
-        self.run_after(MAX_WAIT, keys, query).await
+        self.run_after(IN_FLIGHT_QUERY_TIMEOUT, keys, query).await
     }
 
     /// Like [`run`](Self::run), but always waits for the query in flight. This is for a write,
@@ -100,7 +100,7 @@ impl<K: Clone, V> SharedQuery<K, V> {
 
     fn join(&self, keys: &[K]) -> Arc<Batch<K, V>> {
         let mut open = self.open.lock();
-        open.take_if(|batch| batch.keys.lock().len() + keys.len() > MAX_KEYS);
+        open.take_if(|batch| batch.keys.lock().len() + keys.len() > MAX_KEYS_PER_BATCH);
         let batch = open.get_or_insert_with(|| {
             Arc::new(Batch {
                 keys: Mutex::default(),

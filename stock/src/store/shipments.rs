@@ -8,7 +8,7 @@ use super::{Store, StoreError};
 use crate::domain::operation::Operation;
 
 /// The newest `deduct` or `reset` of each record. A `remove` is logged as a reset, but with a note.
-const LAST_COUNTS_OR_SHIPMENTS: Sql = Sql {
+const SELECT_LAST_COUNT_OR_SHIPMENT: Sql = Sql {
     mysql: "SELECT wanted AS stock_id, (
             SELECT action FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
             WHERE stock_id = wanted AND (action = 'deduct' OR action = 'reset' AND asked IS NULL)
@@ -32,10 +32,12 @@ impl Store {
             return Ok(HashMap::new());
         }
         let ids = ids.iter().map(|id| [id]);
-        let statement = Statement::new(&LAST_COUNTS_OR_SHIPMENTS, []).rows(ids);
+        let statement = Statement::new(&SELECT_LAST_COUNT_OR_SHIPMENT, []).bind_rows(ids);
         let read = |row: &Row| {
             let stock_id = row.unsigned("stock_id")?;
-            let action = row.text("action")?.and_then(|action| action.parse().ok());
+            let action = row
+                .optional_string("action")?
+                .and_then(|action| action.parse().ok());
             Ok(action.map(|action| (stock_id, action)))
         };
         let found = self.find(statement, read).await?;

@@ -5,12 +5,12 @@ mod former;
 use std::collections::HashMap;
 
 use super::db::row::Row;
-use super::db::statement::{Hex, Sql, Statement, distinct, unhex};
+use super::db::statement::{Hex, Sql, Statement, sorted_distinct, unhex};
 use super::{Store, StoreError};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 
-const INSERT: Sql = Sql {
+const INSERT_SKUS: Sql = Sql {
     mysql: concat!("INSERT INTO stock_skus (sku, variant_id)
         SELECT ", unhex!(utf8, "sku"), ", variant_id FROM JSON_TABLE(?, '$[*]' COLUMNS (
             sku VARCHAR(256) CHARACTER SET ascii PATH '$[0]', variant_id BIGINT PATH '$[1]')) AS listed"),
@@ -19,7 +19,7 @@ const INSERT: Sql = Sql {
 };
 
 /// One statement reads both tables, so a rename cannot hide a SKU.
-const OF_SKUS: Sql = Sql {
+const SELECT_BINDINGS_OF_SKUS: Sql = Sql {
     mysql: concat!("SELECT COALESCE(p.sku, f.sku) AS asked, COALESCE(p.sku, r.sku) AS sku,
             COALESCE(p.variant_id, r.variant_id) AS variant_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(256) CHARACTER SET ascii PATH '$[0]')) AS listed
@@ -36,7 +36,7 @@ const OF_SKUS: Sql = Sql {
         WHERE p.sku IS NOT NULL OR r.sku IS NOT NULL"),
 };
 
-const OF_VARIANTS: Sql = Sql {
+const SELECT_BINDINGS_OF_VARIANTS: Sql = Sql {
     mysql: "SELECT sku, variant_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
         STRAIGHT_JOIN stock_skus FORCE INDEX (stock_skus_variant) ON variant_id = wanted",
@@ -71,13 +71,13 @@ impl Store {
         &self,
         skus: Vec<Sku>,
     ) -> Result<HashMap<Sku, Binding>, StoreError> {
-        let skus = distinct(skus.iter())
+        let skus = sorted_distinct(skus.iter())
             .into_iter()
             .map(|sku| [Hex(sku.as_str())]);
-        let statement = Statement::new(&OF_SKUS, []).rows(skus);
+        let statement = Statement::new(&SELECT_BINDINGS_OF_SKUS, []).bind_rows(skus);
         let read = |row: &Row| {
-            let asked = Sku::new(&row.string("asked")?).map_err(damaged)?;
-            Ok((asked, binding(row)?))
+            let asked = Sku::new(&row.string("asked")?).map_err(damaged_sku_row)?;
+            Ok((asked, parse_binding(row)?))
         };
         Ok(self.find(statement, read).await?.into_iter().collect())
     }
@@ -91,9 +91,9 @@ impl Store {
             return Ok(Vec::new());
         }
         let read = |variant_ids: Vec<Id>| async move {
-            let variant_ids = distinct(variant_ids.iter().map(|id| [id.get()]));
-            let statement = Statement::new(&OF_VARIANTS, []).rows(variant_ids);
-            let found = self.find(statement, binding).await?.into_iter();
+            let variant_ids = sorted_distinct(variant_ids.iter().map(|id| [id.get()]));
+            let statement = Statement::new(&SELECT_BINDINGS_OF_VARIANTS, []).bind_rows(variant_ids);
+            let found = self.find(statement, parse_binding).await?.into_iter();
             Ok(found.map(|binding| (binding.variant_id, binding)).collect())
         };
         let found = self.shared.skus_of_variants.run(variant_ids, read).await?;
@@ -107,23 +107,27 @@ pub(super) fn insert(bindings: &[Binding]) -> Option<Statement<'static>> {
     let rows = bindings
         .iter()
         .map(|binding| (Hex(binding.sku.as_str()), binding.variant_id.get()));
-    (!bindings.is_empty()).then(|| Statement::new(&INSERT, []).rows(rows))
+    (!bindings.is_empty()).then(|| Statement::new(&INSERT_SKUS, []).bind_rows(rows))
 }
 
 /// The column `sku` of a row. `None` for NULL.
-pub(super) fn sku(row: &Row) -> Result<Option<Sku>, StoreError> {
-    let sku = row.text("sku")?.as_deref().map(Sku::new).transpose();
-    sku.map_err(damaged)
+pub(super) fn parse_sku(row: &Row) -> Result<Option<Sku>, StoreError> {
+    let sku = row
+        .optional_string("sku")?
+        .as_deref()
+        .map(Sku::new)
+        .transpose();
+    sku.map_err(damaged_sku_row)
 }
 
-pub(super) fn binding(row: &Row) -> Result<Binding, StoreError> {
+pub(super) fn parse_binding(row: &Row) -> Result<Binding, StoreError> {
     Ok(Binding {
-        sku: Sku::new(&row.string("sku")?).map_err(damaged)?,
-        variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged)?,
+        sku: Sku::new(&row.string("sku")?).map_err(damaged_sku_row)?,
+        variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged_sku_row)?,
     })
 }
 
-fn damaged(error: impl std::fmt::Display) -> StoreError {
+fn damaged_sku_row(error: impl std::fmt::Display) -> StoreError {
     StoreError::Damaged {
         reason: format!("stock_skus: {error}"),
     }

@@ -14,7 +14,7 @@ use crate::domain::request::Request;
 use crate::domain::unit_of_work::Changeset;
 
 /// Only for MySQL and MariaDB. SQLite has one writer at a time.
-const SEARCH: Sql = Sql::same(concat!(
+const SELECT_TAKEN_KEYS: Sql = Sql::portable(concat!(
     "SELECT 'request' AS kind, request_id AS name
     FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS ids
     STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request)
@@ -60,8 +60,10 @@ impl Store {
             return Ok(taken);
         }
         let mut session = self.reads.session().await?;
-        let found = session.all_uncommitted(&search(changeset)).await?;
-        session.back();
+        let found = session
+            .fetch_uncommitted(&select_taken_keys(changeset))
+            .await?;
+        session.return_to_pool();
         for row in found {
             let names = match row.string("kind")?.as_str() {
                 "request" => &mut taken.request_ids,
@@ -82,12 +84,12 @@ impl Store {
     }
 }
 
-fn search(changeset: &Changeset) -> Statement<'static> {
+fn select_taken_keys(changeset: &Changeset) -> Statement<'static> {
     let changes = changeset.entries.iter().map(|entry| &entry.change);
     let firsts = changes.filter(|change| change.position == 0);
     let rows = || changeset.customer_rows.iter();
-    Statement::new(&SEARCH, [])
-        .rows(firsts.map(|change| [Hex(change.request_id.as_str())]))
-        .rows(rows().map(|row| (Hex(row.order_id.as_str()), row.position)))
-        .rows(rows().filter_map(|row| Some((Hex(row.customer.as_str()), row.check?.turn))))
+    Statement::new(&SELECT_TAKEN_KEYS, [])
+        .bind_rows(firsts.map(|change| [Hex(change.request_id.as_str())]))
+        .bind_rows(rows().map(|row| (Hex(row.order_id.as_str()), row.position)))
+        .bind_rows(rows().filter_map(|row| Some((Hex(row.customer.as_str()), row.check?.turn))))
 }

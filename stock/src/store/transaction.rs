@@ -53,7 +53,7 @@ impl Transaction {
         statement: Statement<'_>,
         read: fn(&Row) -> Result<T, StoreError>,
     ) -> Result<Vec<T>, StoreError> {
-        let rows = self.session.all(statement).await?;
+        let rows = self.session.fetch_all(statement).await?;
         rows.iter().map(read).collect()
     }
 

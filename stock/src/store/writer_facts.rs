@@ -15,23 +15,24 @@ use super::db::statement::{Sql, Statement};
 use super::{DatabaseUrl, Store, StoreError, Transaction, facts};
 use crate::domain::operation::MAX_INTEGER;
 
-const SHOP: &str = "shop";
+const SHOP_NUMBER_FACT: &str = "shop";
 
 /// A missing row counts as 0.
-const FENCE: &str = "forwarding_fence";
+const FORWARDING_FENCE_FACT: &str = "forwarding_fence";
 
-const INSERT: Sql = Sql::same("INSERT INTO stock_facts (name, number) VALUES (?, ?)");
+const INSERT_FACT: Sql = Sql::portable("INSERT INTO stock_facts (name, number) VALUES (?, ?)");
 
-const INSERT_IF_MISSING: Sql = Sql {
+const INSERT_FACT_IF_MISSING: Sql = Sql {
     mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON DUPLICATE KEY UPDATE number = number",
     sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO NOTHING",
 };
 
-const DELETE: Sql = Sql::same("DELETE FROM stock_facts WHERE name = ? AND number = ?");
+const DELETE_FACT_WITH_VALUE: Sql =
+    Sql::portable("DELETE FROM stock_facts WHERE name = ? AND number = ?");
 
 /// Always changes the row. So its commit is durable, even if another sender has just raised the
 /// fence.
-const RAISE: Sql = Sql {
+const RAISE_FACT: Sql = Sql {
     mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
         ON DUPLICATE KEY UPDATE number = GREATEST(number + 1, ?)",
     sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
@@ -41,22 +42,32 @@ const RAISE: Sql = Sql {
 impl Store {
     /// A random number that tells this database from those of other shops. The first call draws it.
     pub(crate) async fn shop_number(&self) -> Result<u64, StoreError> {
-        if let Some(number) = self.find(facts::read(SHOP), number).await?.pop() {
+        if let Some(number) = self
+            .find(facts::select_fact(SHOP_NUMBER_FACT), parse_number)
+            .await?
+            .pop()
+        {
             return Ok(number);
         }
         let drawn = rand::random_range(1..=MAX_INTEGER);
         self.execute(Statement::new(
-            &INSERT_IF_MISSING,
-            [SHOP.into(), drawn.into()],
+            &INSERT_FACT_IF_MISSING,
+            [SHOP_NUMBER_FACT.into(), drawn.into()],
         ))
         .await?;
-        let stored = self.find(facts::read(SHOP), number).await?.pop();
+        let stored = self
+            .find(facts::select_fact(SHOP_NUMBER_FACT), parse_number)
+            .await?
+            .pop();
         Ok(stored.unwrap_or(drawn))
     }
 
     /// Deletes the number of the shop, unless another instance has replaced it already.
     pub(crate) async fn forget_shop_number(&self, number: u64) -> Result<(), StoreError> {
-        let delete = Statement::new(&DELETE, [SHOP.into(), number.into()]);
+        let delete = Statement::new(
+            &DELETE_FACT_WITH_VALUE,
+            [SHOP_NUMBER_FACT.into(), number.into()],
+        );
         self.execute(delete).await.map(drop)
     }
 
@@ -66,13 +77,16 @@ impl Store {
     pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {
         let raise = |values: Vec<u64>| async move {
             let least = values.into_iter().max().unwrap_or_default() + 1;
-            let raise = Statement::new(&RAISE, [FENCE.into(), least.into(), least.into()]);
+            let raise = Statement::new(
+                &RAISE_FACT,
+                [FORWARDING_FENCE_FACT.into(), least.into(), least.into()],
+            );
             if matches!(self.url, DatabaseUrl::Sqlite(_)) {
                 return self.execute(raise).await.map(drop);
             }
             // Send the statement together with its COMMIT, so that an instance that freezes cannot
             // keep the row locked.
-            self.write_alone(raise).await
+            self.execute_in_one_round_trip(raise).await
         };
         let values = [value];
         self.shared
@@ -93,21 +107,22 @@ impl Transaction {
     /// keeps the row locked, until the writer closes the connection. If the writer freezes just
     /// then, no sender can raise the fence until the server ends the session after `wait_timeout`.
     pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
-        let check = [&DELETE, &INSERT].map(|sql| Statement::new(sql, [FENCE.into(), value.into()]));
+        let check = [&DELETE_FACT_WITH_VALUE, &INSERT_FACT]
+            .map(|sql| Statement::new(sql, [FORWARDING_FENCE_FACT.into(), value.into()]));
         self.commit_after(&check).await
     }
 }
 
 /// A statement that reads the forwarding fence, without a lock.
-pub(super) fn read_fence() -> Statement<'static> {
-    facts::read(FENCE)
+pub(super) fn select_fence() -> Statement<'static> {
+    facts::select_fact(FORWARDING_FENCE_FACT)
 }
 
-/// The value in the rows that [`read_fence`] has found.
-pub(super) fn fence(rows: &[Row]) -> Result<u64, StoreError> {
-    rows.first().map_or(Ok(0), number)
+/// The value in the rows that [`select_fence`] has found.
+pub(super) fn parse_fence(rows: &[Row]) -> Result<u64, StoreError> {
+    rows.first().map_or(Ok(0), parse_number)
 }
 
-fn number(row: &Row) -> Result<u64, StoreError> {
+fn parse_number(row: &Row) -> Result<u64, StoreError> {
     row.unsigned("number")
 }

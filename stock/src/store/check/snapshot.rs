@@ -6,29 +6,29 @@
 
 use std::ops::RangeInclusive;
 
-use super::tally::{Content, Fact, Held, Key, Levels, Record, State};
+use super::tally::{Held, Levels, RawKey, RawRecord, RecordRow, RowContent, VersionedLevels};
 use crate::store::db::pool::Pool;
-use crate::store::db::row::{Row, damaged};
+use crate::store::db::row::{Row, damaged_column};
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::{Page, Store, StoreError};
 
 /// How many row numbers a page spans.
-const PAGE: u64 = 2_000;
+const ROW_IDS_PER_PAGE: u64 = 2_000;
 
 /// The migration that adds `stock_skus`.
-const SCHEMA_WITH_SKUS: u64 = 7;
+const FIRST_SCHEMA_WITH_SKUS: u64 = 7;
 
 /// The session is silent while the output waits for a slow reader, such as `less`. Hence the longer
 /// timeout.
-const BEGIN: Sql = Sql {
+const BEGIN_SNAPSHOT: Sql = Sql {
     mysql: "SET wait_timeout = 600; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;
         START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
     sqlite: "BEGIN",
 };
 
 /// A table whose rows belong to records.
-pub(super) struct Table {
+pub(super) struct ScannedTable {
     /// The name of its rows, for the user.
     pub(super) what: &'static str,
     /// Takes a range of row numbers, and a range of record numbers. `+ 0` keeps the database on
@@ -37,42 +37,42 @@ pub(super) struct Table {
     /// Finds the first row above a number. The numbers have large gaps after pruning, and after a
     /// restore.
     next: Sql,
-    content: fn(&Row) -> Result<Content, StoreError>,
+    content: fn(&Row) -> Result<RowContent, StoreError>,
 }
 
-pub(super) const RECORDS: Table = Table {
+pub(super) const RECORDS_TABLE: ScannedTable = ScannedTable {
     what: "records",
-    page: Sql::same(
+    page: Sql::portable(
         "SELECT id AS stock_id, variant_id, warehouse_id, version, pruned_version,
             stock, available_stock, locked_stock, reserved_stock, held_locked, held_reserved
         FROM product_stocks WHERE id BETWEEN ? AND ? AND id + 0 BETWEEN ? AND ? ORDER BY id",
     ),
-    next: Sql::same("SELECT MIN(id) AS id FROM product_stocks WHERE id > ?"),
-    content: record,
+    next: Sql::portable("SELECT MIN(id) AS id FROM product_stocks WHERE id > ?"),
+    content: parse_record,
 };
 
-pub(super) const ENTRIES: Table = Table {
+pub(super) const LOG_TABLE: ScannedTable = ScannedTable {
     what: "log entries",
-    page: Sql::same(
+    page: Sql::portable(
         "SELECT stock_id, variant_id, warehouse_id, version,
             before_available, before_locked, before_reserved, after_available, after_locked, after_reserved
         FROM product_stock_logs WHERE id BETWEEN ? AND ? AND stock_id + 0 BETWEEN ? AND ? ORDER BY id",
     ),
-    next: Sql::same("SELECT MIN(id) AS id FROM product_stock_logs WHERE id > ?"),
-    content: entry,
+    next: Sql::portable("SELECT MIN(id) AS id FROM product_stock_logs WHERE id > ?"),
+    content: parse_entry,
 };
 
-pub(super) const HOLDS: Table = Table {
+pub(super) const HOLDS_TABLE: ScannedTable = ScannedTable {
     what: "open holds",
-    page: Sql::same(
+    page: Sql::portable(
         "SELECT stock_id, variant_id, warehouse_id, locked, reserved
         FROM stock_holds WHERE id BETWEEN ? AND ? AND stock_id + 0 BETWEEN ? AND ? AND (locked <> 0 OR reserved <> 0)",
     ),
-    next: Sql::same("SELECT MIN(id) AS id FROM stock_holds WHERE id > ?"),
-    content: |row| held(row, ["locked", "reserved"]).map(Content::OpenHold),
+    next: Sql::portable("SELECT MIN(id) AS id FROM stock_holds WHERE id > ?"),
+    content: |row| parse_held(row, ["locked", "reserved"]).map(RowContent::OpenHold),
 };
 
-const PRODUCTS: Sql = Sql {
+const SELECT_PRODUCTS_OF_VARIANTS: Sql = Sql {
     mysql: "SELECT variant_id, MIN(product_id) AS lowest, MAX(product_id) AS highest
         FROM product_stocks FORCE INDEX (product_stocks_key)
         WHERE variant_id >= ? GROUP BY variant_id ORDER BY variant_id LIMIT 1000",
@@ -80,7 +80,7 @@ const PRODUCTS: Sql = Sql {
         FROM product_stocks WHERE variant_id >= ? GROUP BY variant_id ORDER BY variant_id LIMIT 1000",
 };
 
-const SKU: Sql = Sql::same("SELECT sku FROM stock_skus WHERE variant_id = ?");
+const SELECT_SKU: Sql = Sql::portable("SELECT sku FROM stock_skus WHERE variant_id = ?");
 
 /// A variant, and its SKU if it has one.
 #[derive(Debug)]
@@ -99,48 +99,51 @@ impl Snapshot {
     /// Fails at once if one of the tables is missing.
     pub(super) async fn open(store: &Store, schema: u64) -> Result<Self, StoreError> {
         let begin = match store.reads {
-            Pool::MySql(_) => BEGIN.mysql,
-            Pool::Sqlite(..) => BEGIN.sqlite,
+            Pool::MySql(_) => BEGIN_SNAPSHOT.mysql,
+            Pool::Sqlite(..) => BEGIN_SNAPSHOT.sqlite,
         };
         let mut session = store.reads.session().await?;
-        session.text(begin.to_owned()).await?;
-        let has_skus = schema >= SCHEMA_WITH_SKUS;
+        session.fetch_raw(begin.to_owned()).await?;
+        let has_skus = schema >= FIRST_SCHEMA_WITH_SKUS;
         let mut snapshot = Self { session, has_skus };
-        for table in [&RECORDS, &ENTRIES, &HOLDS] {
-            snapshot.row_after(table, 0).await?;
+        for table in [&RECORDS_TABLE, &LOG_TABLE, &HOLDS_TABLE] {
+            snapshot.next_row_id(table, 0).await?;
         }
-        snapshot.variant(0).await?;
+        snapshot.read_variant(0).await?;
         Ok(snapshot)
     }
 
     /// The rows from the number `start` on that belong to these records. A page can be empty
     /// although more follow.
-    pub(super) async fn page(
+    pub(super) async fn read_page(
         &mut self,
-        table: &'static Table,
+        table: &'static ScannedTable,
         start: u64,
         records: RangeInclusive<u64>,
-    ) -> Result<Page<Fact>, StoreError> {
-        let last = start + PAGE - 1;
+    ) -> Result<Page<RecordRow>, StoreError> {
+        let last = start + ROW_IDS_PER_PAGE - 1;
         let values = [start, last, *records.start(), *records.end()].map(Into::into);
         let rows = self
             .session
-            .all(Statement::new(&table.page, values))
+            .fetch_all(Statement::new(&table.page, values))
             .await?;
-        let facts = rows.iter().map(|row| fact(table, row));
+        let parsed = rows.iter().map(|row| parse_row(table, row));
         Ok(Page {
-            items: facts.collect::<Result<_, _>>()?,
-            next: self.row_after(table, last).await?,
+            items: parsed.collect::<Result<_, _>>()?,
+            next: self.next_row_id(table, last).await?,
         })
     }
 
-    async fn row_after(
+    async fn next_row_id(
         &mut self,
-        table: &'static Table,
+        table: &'static ScannedTable,
         id: u64,
     ) -> Result<Option<u64>, StoreError> {
         let statement = Statement::new(&table.next, [id.into()]);
-        self.session.one(statement).await?.optional("id")
+        self.session
+            .fetch_one(statement)
+            .await?
+            .optional_unsigned("id")
     }
 
     /// Searches a page of variants from `start` on. Each result has the variant, and its lowest and
@@ -149,11 +152,11 @@ impl Snapshot {
         &mut self,
         start: u64,
     ) -> Result<Page<(i64, [i64; 2])>, StoreError> {
-        let statement = Statement::new(&PRODUCTS, [start.into()]);
+        let statement = Statement::new(&SELECT_PRODUCTS_OF_VARIANTS, [start.into()]);
         let mut items = Vec::new();
         let mut next = None;
-        for row in self.session.all(statement).await? {
-            let [id, lowest, highest] = numbers(&row, ["variant_id", "lowest", "highest"])?;
+        for row in self.session.fetch_all(statement).await? {
+            let [id, lowest, highest] = parse_numbers(&row, ["variant_id", "lowest", "highest"])?;
             if lowest != highest {
                 items.push((id, [lowest, highest]));
             }
@@ -162,22 +165,22 @@ impl Snapshot {
         Ok(Page { items, next })
     }
 
-    pub(super) async fn variant(&mut self, id: i64) -> Result<Variant, StoreError> {
+    pub(super) async fn read_variant(&mut self, id: i64) -> Result<Variant, StoreError> {
         if !self.has_skus {
             return Ok(Variant { id, sku: None });
         }
-        let statement = Statement::new(&SKU, [u64::try_from(id).ok().into()]);
-        let row = self.session.all(statement).await?.pop();
+        let statement = Statement::new(&SELECT_SKU, [u64::try_from(id).ok().into()]);
+        let row = self.session.fetch_all(statement).await?.pop();
         let sku = row.map(|row| row.string("sku")).transpose()?;
         Ok(Variant { id, sku })
     }
 }
 
-fn fact(table: &Table, row: &Row) -> Result<Fact, StoreError> {
-    let [variant_id, warehouse_id] = numbers(row, ["variant_id", "warehouse_id"])?;
-    Ok(Fact {
+fn parse_row(table: &ScannedTable, row: &Row) -> Result<RecordRow, StoreError> {
+    let [variant_id, warehouse_id] = parse_numbers(row, ["variant_id", "warehouse_id"])?;
+    Ok(RecordRow {
         stock_id: row.unsigned("stock_id")?,
-        key: Key {
+        key: RawKey {
             variant_id,
             warehouse_id,
         },
@@ -185,30 +188,31 @@ fn fact(table: &Table, row: &Row) -> Result<Fact, StoreError> {
     })
 }
 
-fn record(row: &Row) -> Result<Content, StoreError> {
-    let [stock, version, pruned_version] = numbers(row, ["stock", "version", "pruned_version"])?;
-    let levels = levels(row, ["available_stock", "locked_stock", "reserved_stock"])?;
-    Ok(Content::Record(Record {
+fn parse_record(row: &Row) -> Result<RowContent, StoreError> {
+    let [stock, version, pruned_version] =
+        parse_numbers(row, ["stock", "version", "pruned_version"])?;
+    let levels = parse_levels(row, ["available_stock", "locked_stock", "reserved_stock"])?;
+    Ok(RowContent::Record(RawRecord {
         stock,
-        state: State { version, levels },
+        state: VersionedLevels { version, levels },
         pruned_version,
-        held: held(row, ["held_locked", "held_reserved"])?,
+        held: parse_held(row, ["held_locked", "held_reserved"])?,
     }))
 }
 
-fn entry(row: &Row) -> Result<Content, StoreError> {
-    let [version] = numbers(row, ["version"])?;
-    let before = levels(
+fn parse_entry(row: &Row) -> Result<RowContent, StoreError> {
+    let [version] = parse_numbers(row, ["version"])?;
+    let before = parse_levels(
         row,
         ["before_available", "before_locked", "before_reserved"],
     )?;
-    let levels = levels(row, ["after_available", "after_locked", "after_reserved"])?;
-    let after = State { version, levels };
-    Ok(Content::Entry { before, after })
+    let levels = parse_levels(row, ["after_available", "after_locked", "after_reserved"])?;
+    let after = VersionedLevels { version, levels };
+    Ok(RowContent::Entry { before, after })
 }
 
-fn levels(row: &Row, columns: [&str; 3]) -> Result<Levels, StoreError> {
-    let [available, locked, reserved] = numbers(row, columns)?;
+fn parse_levels(row: &Row, columns: [&str; 3]) -> Result<Levels, StoreError> {
+    let [available, locked, reserved] = parse_numbers(row, columns)?;
     Ok(Levels {
         available,
         locked,
@@ -216,17 +220,17 @@ fn levels(row: &Row, columns: [&str; 3]) -> Result<Levels, StoreError> {
     })
 }
 
-fn held(row: &Row, columns: [&str; 2]) -> Result<Held, StoreError> {
-    let [locked, reserved] = numbers(row, columns)?;
+fn parse_held(row: &Row, columns: [&str; 2]) -> Result<Held, StoreError> {
+    let [locked, reserved] = parse_numbers(row, columns)?;
     Ok(Held { locked, reserved })
 }
 
-fn numbers<const N: usize>(row: &Row, columns: [&str; N]) -> Result<[i64; N], StoreError> {
+fn parse_numbers<const N: usize>(row: &Row, columns: [&str; N]) -> Result<[i64; N], StoreError> {
     let mut numbers = [0; N];
     for (number, column) in numbers.iter_mut().zip(columns) {
         *number = row
-            .number(column)?
-            .ok_or_else(|| damaged(column, &"NULL"))?;
+            .optional_signed(column)?
+            .ok_or_else(|| damaged_column(column, &"NULL"))?;
     }
     Ok(numbers)
 }

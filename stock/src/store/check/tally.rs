@@ -7,37 +7,40 @@ use std::fmt;
 
 /// A row of one of the three tables.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Fact {
+pub(super) struct RecordRow {
     /// The number of its record.
     pub(super) stock_id: u64,
-    pub(super) key: Key,
-    pub(super) content: Content,
+    pub(super) key: RawKey,
+    pub(super) content: RowContent,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Key {
+pub(super) struct RawKey {
     pub(super) variant_id: i64,
     pub(super) warehouse_id: i64,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Content {
-    Record(Record),
-    Entry { before: Levels, after: State },
+pub(super) enum RowContent {
+    Record(RawRecord),
+    Entry {
+        before: Levels,
+        after: VersionedLevels,
+    },
     OpenHold(Held),
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Record {
+pub(super) struct RawRecord {
     pub(super) stock: i64,
-    pub(super) state: State,
+    pub(super) state: VersionedLevels,
     pub(super) pruned_version: i64,
     pub(super) held: Held,
 }
 
 /// The levels at a version.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct State {
+pub(super) struct VersionedLevels {
     pub(super) version: i64,
     pub(super) levels: Levels,
 }
@@ -80,13 +83,13 @@ pub(crate) enum Difference {
 /// What the rows of a record add up to.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
-    pub(super) key: Key,
+    pub(super) key: RawKey,
     pub(super) entries: u64,
     pub(super) open_holds: u64,
-    record: Option<Record>,
+    record: Option<RawRecord>,
     holds: Held,
     /// The result of the entry with the largest version.
-    newest: Option<State>,
+    newest: Option<VersionedLevels>,
     /// How many of the versions that need an entry have one.
     logged_versions: i64,
     /// Every version up to this one was pruned, or has an entry.
@@ -97,7 +100,7 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn new(key: Key) -> Self {
+    pub(super) fn new(key: RawKey) -> Self {
         Self {
             key,
             ..Self::default()
@@ -105,15 +108,15 @@ impl Tally {
     }
 
     /// NOTE: the record must come first, and its entries in the order in which they were written.
-    pub(super) fn add(&mut self, fact: Fact) {
-        self.has_other_key |= fact.key != self.key;
-        match fact.content {
-            Content::Record(record) => {
+    pub(super) fn add(&mut self, row: RecordRow) {
+        self.has_other_key |= row.key != self.key;
+        match row.content {
+            RowContent::Record(record) => {
                 self.record = Some(record);
                 self.complete_to = record.pruned_version;
             }
-            Content::Entry { before, after } => self.add_entry(before, after),
-            Content::OpenHold(held) => {
+            RowContent::Entry { before, after } => self.add_entry(before, after),
+            RowContent::OpenHold(held) => {
                 self.open_holds += 1;
                 self.holds.locked = self.holds.locked.saturating_add(held.locked);
                 self.holds.reserved = self.holds.reserved.saturating_add(held.reserved);
@@ -121,11 +124,14 @@ impl Tally {
         }
     }
 
-    fn add_entry(&mut self, before: Levels, after: State) {
+    fn add_entry(&mut self, before: Levels, after: VersionedLevels) {
         let version = after.version;
         let previous = version.saturating_sub(1);
         self.entries += 1;
-        if self.record.is_some_and(|it| it.needs_entry(version)) {
+        if self
+            .record
+            .is_some_and(|record| record.needs_entry(version))
+        {
             self.logged_versions += 1;
         }
         if previous == self.complete_to {
@@ -133,11 +139,11 @@ impl Tally {
         }
         if self
             .newest
-            .is_some_and(|it| it.version == previous && it.levels != before)
+            .is_some_and(|newest| newest.version == previous && newest.levels != before)
         {
             self.unlogged_before = Some(version);
         }
-        if self.newest.is_none_or(|it| it.version < version) {
+        if self.newest.is_none_or(|newest| newest.version < version) {
             self.newest = Some(after);
         }
     }
@@ -182,7 +188,7 @@ impl Tally {
     }
 }
 
-impl Record {
+impl RawRecord {
     /// The table's constraints demand this too, but a session can switch them off.
     fn is_possible(&self) -> bool {
         let levels = self.state.levels;
@@ -202,8 +208,8 @@ impl Record {
     }
 
     /// A log that ends too early has a gap, and says nothing about the present levels.
-    fn compare_with(&self, log: State) -> Option<Difference> {
-        let State { version, levels } = self.state;
+    fn compare_with(&self, log: VersionedLevels) -> Option<Difference> {
+        let VersionedLevels { version, levels } = self.state;
         if log.version > version {
             return Some(Difference::BehindLog {
                 record: version,

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::tally::{Fact, Tally};
+use super::tally::{RecordRow, Tally};
 
 /// The tallies of a range of record numbers. The range has no end at first, and shrinks whenever it
 /// has too many records.
 #[derive(Debug)]
-pub(super) struct Window {
+pub(super) struct TallyWindow {
     capacity: usize,
     first: u64,
     /// The first number that is left to the next pass.
@@ -18,7 +18,7 @@ pub(super) struct Window {
     tallies: BTreeMap<u64, Box<Tally>>,
 }
 
-impl Window {
+impl TallyWindow {
     pub(super) fn new(capacity: usize) -> Self {
         Self {
             capacity,
@@ -29,7 +29,7 @@ impl Window {
     }
 
     /// The empty window of the next pass. `None` after the last pass.
-    pub(super) fn following(self) -> Option<Self> {
+    pub(super) fn into_next(self) -> Option<Self> {
         Some(Self {
             first: self.end?,
             ..Self::new(self.capacity)
@@ -41,15 +41,15 @@ impl Window {
     }
 
     /// Ignores a row whose record belongs to another pass.
-    pub(super) fn add(&mut self, fact: Fact) {
-        if !self.ids().contains(&fact.stock_id) {
+    pub(super) fn add(&mut self, row: RecordRow) {
+        if !self.ids().contains(&row.stock_id) {
             return;
         }
-        let new = || Box::new(Tally::new(fact.key));
+        let new = || Box::new(Tally::new(row.key));
         self.tallies
-            .entry(fact.stock_id)
+            .entry(row.stock_id)
             .or_insert_with(new)
-            .add(fact);
+            .add(row);
         if self.tallies.len() > self.capacity {
             self.end = self.tallies.pop_last().map(|(stock_id, _)| stock_id);
         }

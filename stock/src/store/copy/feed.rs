@@ -9,30 +9,39 @@ use super::target::Target;
 use crate::store::db::statement::{Sql, Statement};
 
 /// An instance that has run on the empty database has left its own rows.
-const CLEAR: Sql = Sql::same("DELETE FROM stock_feed");
+const DELETE_FEED_STATE: Sql = Sql::portable("DELETE FROM stock_feed");
 
-const STORE: Sql = Sql::same(
+const INSERT_FEED_STATE: Sql = Sql::portable(
     "INSERT INTO stock_feed (name, numbers, checked, removed) VALUES ('head', ?, '0', 0), ('pruned', ?, ?, ?)",
 );
 
 /// A record has had one entry for each version, from 0 on.
-const REMOVED: &str = "SELECT MAX(0, (SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
+const COUNT_REMOVED_ENTRIES: &str =
+    "SELECT MAX(0, (SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
     - (SELECT COUNT(*) FROM product_stock_logs))";
 
-pub(super) async fn carry_over(source: &mut Source, target: &Target<'_>) -> anyhow::Result<()> {
-    let newest = source.last_number("product_stock_logs").await?;
-    let pruned = source.number(&last_missing(newest)).await?.to_string();
-    let removed = source.number(REMOVED).await?;
+pub(super) async fn copy_feed_state(
+    source: &mut Source,
+    target: &Target<'_>,
+) -> anyhow::Result<()> {
+    let newest = source.last_row_id("product_stock_logs").await?;
+    let pruned = source
+        .query_number(&last_missing_id_sql(newest))
+        .await?
+        .to_string();
+    let removed = source.query_number(COUNT_REMOVED_ENTRIES).await?;
     let head = newest.to_string();
-    let store = Statement::new(&STORE, [head.as_str().into()])
+    let store = Statement::new(&INSERT_FEED_STATE, [head.as_str().into()])
         .bind(pruned.as_str())
         .bind(pruned.as_str())
         .bind(removed);
-    target.write(&[Statement::new(&CLEAR, []), store]).await
+    target
+        .write(&[Statement::new(&DELETE_FEED_STATE, []), store])
+        .await
 }
 
 /// The text that finds the largest number up to `newest` without an entry, or 0.
-fn last_missing(newest: u64) -> String {
+fn last_missing_id_sql(newest: u64) -> String {
     format!(
         "SELECT IIF(EXISTS (SELECT 1 FROM product_stock_logs WHERE id = {newest}),
             (SELECT id - 1 FROM product_stock_logs AS l

@@ -23,7 +23,7 @@ impl Cell {
     }
 
     /// The most bytes that it takes in a statement, where a text is hexadecimal.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn max_encoded_len(&self) -> usize {
         match self {
             Self::Text(Some(text)) => 20 + 2 * text.len(),
             Self::Text(None) | Self::Number(_) => 20,
@@ -33,12 +33,12 @@ impl Cell {
 
 /// Stands for a set of rows. Their order does not matter, because databases sort texts differently.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Digest {
+pub(super) struct RowsDigest {
     pub(super) rows: u64,
     sum_of_hashes: u64,
 }
 
-impl Digest {
+impl RowsDigest {
     pub(super) fn add(&mut self, rows: &[Cells]) {
         for row in rows {
             let mut hasher = DefaultHasher::new();

@@ -8,38 +8,40 @@ use futures_util::stream::{Stream, StreamExt as _};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection as _, Executor as _};
 
-use super::BATCH;
+use super::ROWS_PER_BATCH;
 use super::rows::Cells;
-use super::tables::Table;
+use super::tables::CopiedTable;
 use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::row::Row;
 
-const MIGRATIONS: &str = "SELECT COALESCE(MAX(version), 0) FROM _sqlx_migrations";
+const SELECT_SCHEMA_VERSION: &str = "SELECT COALESCE(MAX(version), 0) FROM _sqlx_migrations";
 
-const LAST_NUMBER: &str = "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = ?), 0)";
+const SELECT_LAST_ROW_ID: &str =
+    "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = ?), 0)";
 
 /// Changes with each commit of another connection.
-const DATA_VERSION: &str = "PRAGMA data_version";
+const SELECT_DATA_VERSION: &str = "PRAGMA data_version";
 
 /// Fails if another connection has the file open with a write-ahead log, as even an idle instance
 /// does.
-const READ_ALONE: &str = "PRAGMA locking_mode = EXCLUSIVE; SELECT COUNT(*) FROM sqlite_schema";
+const READ_WITH_EXCLUSIVE_LOCK: &str =
+    "PRAGMA locking_mode = EXCLUSIVE; SELECT COUNT(*) FROM sqlite_schema";
 
 /// How long another program may take to close the file.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+const EXCLUSIVE_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Source {
     file: PathBuf,
     pub(super) reader: SqliteConnection,
-    pub(super) watch: Watch,
+    pub(super) detector: ChangeDetector,
 }
 
 /// Notices changes of the file. It has its own connection, because an open read sees none.
 #[derive(Debug)]
-pub(super) struct Watch {
+pub(super) struct ChangeDetector {
     connection: SqliteConnection,
     first_version: i64,
 }
@@ -54,59 +56,59 @@ impl Source {
         let options = SqliteConnectOptions::new()
             .filename(file)
             .read_only(true)
-            .row_buffer_size(BATCH);
+            .row_buffer_size(ROWS_PER_BATCH);
         let mut connection = options.connect().await?;
-        let first_version = sqlx::query_scalar(DATA_VERSION);
+        let first_version = sqlx::query_scalar(SELECT_DATA_VERSION);
         let first_version = first_version.fetch_one(&mut connection).await?;
         let mut reader = options.connect().await?;
         check_schema(&mut reader, file).await?;
-        let watch = Watch {
+        let detector = ChangeDetector {
             connection,
             first_version,
         };
         Ok(Self {
             file: file.to_owned(),
             reader,
-            watch,
+            detector,
         })
     }
 
     /// Fails if the file has changed since it was opened, or if an instance has started on it.
     pub(super) async fn close(mut self) -> anyhow::Result<()> {
-        self.watch.ensure_unchanged().await?;
-        self.watch.connection.close().await?;
+        self.detector.ensure_unchanged().await?;
+        self.detector.connection.close().await?;
         self.reader.close().await?;
         ensure_unused(&self.file).await
     }
 
     /// The number of rows in these tables.
-    pub(super) async fn count(&mut self, tables: &[Table]) -> anyhow::Result<u64> {
+    pub(super) async fn count_rows(&mut self, tables: &[CopiedTable]) -> anyhow::Result<u64> {
         let mut rows = 0;
         for table in tables {
             let count = format!("SELECT COUNT(*) FROM `{}`", table.name);
-            rows += self.number(&count).await?;
+            rows += self.query_number(&count).await?;
         }
         Ok(rows)
     }
 
     /// The largest number that a table has given to a row, which may be deleted by now. 0 if it
     /// numbers no rows.
-    pub(super) async fn last_number(&mut self, table: &str) -> anyhow::Result<u64> {
-        let number = sqlx::query_scalar(LAST_NUMBER).bind(table);
+    pub(super) async fn last_row_id(&mut self, table: &str) -> anyhow::Result<u64> {
+        let number = sqlx::query_scalar(SELECT_LAST_ROW_ID).bind(table);
         Ok(number.fetch_one(&mut self.reader).await?)
     }
 
     /// The one number that a text finds.
-    pub(super) async fn number(&mut self, text: &str) -> anyhow::Result<u64> {
+    pub(super) async fn query_number(&mut self, text: &str) -> anyhow::Result<u64> {
         let number = sqlx::query_scalar(AssertSqlSafe(text));
         Ok(number.fetch_one(&mut self.reader).await?)
     }
 }
 
-impl Watch {
+impl ChangeDetector {
     /// Fails if the file was changed since it was opened.
     pub(super) async fn ensure_unchanged(&mut self) -> anyhow::Result<()> {
-        let version = sqlx::query_scalar(DATA_VERSION);
+        let version = sqlx::query_scalar(SELECT_DATA_VERSION);
         let version: i64 = version.fetch_one(&mut self.connection).await?;
         ensure!(
             version == self.first_version,
@@ -118,20 +120,24 @@ impl Watch {
 }
 
 /// All rows of a table, as of one moment.
-pub(super) fn batches<'a>(
+pub(super) fn read_batches<'a>(
     reader: &'a mut SqliteConnection,
-    table: &'a Table,
+    table: &'a CopiedTable,
 ) -> impl Stream<Item = Result<Vec<Cells>, StoreError>> + Unpin + 'a {
-    let rows = reader.fetch(AssertSqlSafe(table.select_in_file()));
-    let rows = rows.map(|row| table.cells(&Row::Sqlite(row?)));
-    rows.chunks(BATCH).map(|rows| rows.into_iter().collect())
+    let rows = reader.fetch(AssertSqlSafe(table.select_all_sql()));
+    let rows = rows.map(|row| table.parse_row(&Row::Sqlite(row?)));
+    rows.chunks(ROWS_PER_BATCH)
+        .map(|rows| rows.into_iter().collect())
 }
 
 /// An instance on the file would sell the same units as the instances on the copy.
 async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
     let options = SqliteConnectOptions::new().filename(file);
-    let mut connection = options.busy_timeout(CLOSE_TIMEOUT).connect().await?;
-    let read = connection.execute(READ_ALONE).await;
+    let mut connection = options
+        .busy_timeout(EXCLUSIVE_LOCK_TIMEOUT)
+        .connect()
+        .await?;
+    let read = connection.execute(READ_WITH_EXCLUSIVE_LOCK).await;
     connection.close().await?;
     match read.map_err(StoreError::from) {
         Ok(_) => {}
@@ -149,7 +155,9 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
 }
 
 async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Result<()> {
-    let found = sqlx::query_scalar(MIGRATIONS).fetch_one(reader).await;
+    let found = sqlx::query_scalar(SELECT_SCHEMA_VERSION)
+        .fetch_one(reader)
+        .await;
     let found: u64 = match found.map_err(StoreError::from) {
         Err(StoreError::MissingTable(_)) => {
             bail!(

@@ -5,7 +5,7 @@ use anyhow::{bail, ensure};
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 
-use super::BATCH;
+use super::ROWS_PER_BATCH;
 use super::rows::{Cell, Cells};
 use crate::store::StoreError;
 use crate::store::db::migrations;
@@ -22,18 +22,18 @@ const NOT_COPIED: [&str; 4] = [
 ];
 
 /// The longest statement, which every server accepts.
-const STATEMENT_BYTES: usize = 1 << 20;
+const MAX_STATEMENT_BYTES: usize = 1 << 20;
 
-const TABLES: &str =
+const SELECT_TABLE_NAMES: &str =
     "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite%' ORDER BY name";
 
 /// The columns of the primary key come first, in the order of the key.
-const COLUMNS: &str =
+const SELECT_COLUMNS: &str =
     "SELECT name, type, pk > 0 FROM pragma_table_info(?) ORDER BY pk = 0, pk, cid";
 
 /// A table, with the statements for the target.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(super) struct CopiedTable {
     pub(super) name: String,
     columns: Vec<Column>,
     insert: &'static Sql,
@@ -44,12 +44,12 @@ pub(super) struct Table {
 #[derive(Debug)]
 struct Column {
     name: String,
-    kind: Kind,
+    kind: ColumnKind,
     is_key: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Kind {
+enum ColumnKind {
     Number,
     Text,
     /// Its name ends with `_at`. Both sides are read as texts with six digits after the seconds.
@@ -57,67 +57,72 @@ enum Kind {
 }
 
 /// The tables to copy, as the migrations create them in memory.
-pub(super) async fn copied() -> anyhow::Result<Vec<Table>> {
+pub(super) async fn tables_to_copy() -> anyhow::Result<Vec<CopiedTable>> {
     let mut model = SqliteConnection::connect("sqlite::memory:").await?;
     for migration in migrations::SQLITE.iter() {
         model.execute(AssertSqlSafe(migration.sql.as_str())).await?;
     }
-    let mut names: Vec<String> = sqlx::query_scalar(TABLES).fetch_all(&mut model).await?;
+    let mut names: Vec<String> = sqlx::query_scalar(SELECT_TABLE_NAMES)
+        .fetch_all(&mut model)
+        .await?;
     names.retain(|name| !NOT_COPIED.contains(&name.as_str()));
     let mut tables = Vec::new();
     for name in names {
-        let columns = sqlx::query_as(COLUMNS).bind(&name);
+        let columns = sqlx::query_as(SELECT_COLUMNS).bind(&name);
         let columns = columns.fetch_all(&mut model).await?;
         let columns = columns.into_iter().map(Column::new);
-        tables.push(Table::new(name, columns.collect::<Result<_, _>>()?)?);
+        tables.push(CopiedTable::new(name, columns.collect::<Result<_, _>>()?)?);
     }
     model.close().await?;
     Ok(tables)
 }
 
 /// Keeps a text for the rest of the process, which makes one copy. It has a few for each table.
-pub(super) fn kept(text: String) -> &'static Sql {
-    Box::leak(Box::new(Sql::same(text.leak())))
+pub(super) fn leak_sql(text: String) -> &'static Sql {
+    Box::leak(Box::new(Sql::portable(text.leak())))
 }
 
-impl Table {
+impl CopiedTable {
     fn new(name: String, columns: Vec<Column>) -> anyhow::Result<Self> {
         let key = columns.iter().filter(|column| column.is_key);
         let key: Vec<_> = key.map(|column| format!("t.`{}`", column.name)).collect();
         ensure!(!key.is_empty(), "{name} has no primary key");
-        let names = list(&columns, |column| format!("`{}`", column.name));
-        let read = list(&columns, Column::on_server);
+        let names = join_columns(&columns, |column| format!("`{}`", column.name));
+        let read = join_columns(&columns, Column::mysql_expression);
         let select = format!("SELECT {read} FROM `{name}` AS t");
-        let page = format!("ORDER BY {} LIMIT {BATCH}", key.join(", "));
+        let page = format!("ORDER BY {} LIMIT {ROWS_PER_BATCH}", key.join(", "));
         Ok(Self {
-            insert: kept(format!("INSERT INTO `{name}` ({names}) VALUES ?")),
-            first_page: kept(format!("{select} {page}")),
-            next_page: kept(format!("{select} WHERE {} {page}", is_after(&key))),
+            insert: leak_sql(format!("INSERT INTO `{name}` ({names}) VALUES ?")),
+            first_page: leak_sql(format!("{select} {page}")),
+            next_page: leak_sql(format!(
+                "{select} WHERE {} {page}",
+                after_key_condition(&key)
+            )),
             name,
             columns,
         })
     }
 
     /// The text that reads all rows of the source.
-    pub(super) fn select_in_file(&self) -> String {
-        let read = list(&self.columns, Column::in_file);
+    pub(super) fn select_all_sql(&self) -> String {
+        let read = join_columns(&self.columns, Column::sqlite_expression);
         format!("SELECT {read} FROM `{}` AS t", self.name)
     }
 
     /// The statements that add these rows to the target.
-    pub(super) fn inserts<'a>(&self, rows: &'a [Cells]) -> Vec<Statement<'a>> {
-        let bytes = |row: &Cells| row.iter().map(Cell::bytes).sum::<usize>();
+    pub(super) fn insert_statements<'a>(&self, rows: &'a [Cells]) -> Vec<Statement<'a>> {
+        let bytes = |row: &Cells| row.iter().map(Cell::max_encoded_len).sum::<usize>();
         let longest = rows.iter().map(bytes).max().unwrap_or(1);
         let insert = |rows: &'a [Cells]| {
             let rows = rows.iter().map(|row| row.iter().map(Cell::value).collect());
             Statement::new(self.insert, [Value::Tuples(rows.collect())])
         };
-        let at_once = (STATEMENT_BYTES / longest).max(1);
+        let at_once = (MAX_STATEMENT_BYTES / longest).max(1);
         rows.chunks(at_once).map(insert).collect()
     }
 
     /// The statement that reads the target's next rows after this one, or its first rows.
-    pub(super) fn page<'a>(&self, after: Option<&'a Cells>) -> Statement<'a> {
+    pub(super) fn page_statement<'a>(&self, after: Option<&'a Cells>) -> Statement<'a> {
         let Some(row) = after else {
             return Statement::new(self.first_page, []);
         };
@@ -127,11 +132,13 @@ impl Table {
     }
 
     /// The values of a row of either side.
-    pub(super) fn cells(&self, row: &Row) -> Result<Cells, StoreError> {
+    pub(super) fn parse_row(&self, row: &Row) -> Result<Cells, StoreError> {
         let cell = |column: &Column| {
             Ok(match column.kind {
-                Kind::Number => Cell::Number(row.optional(&column.name)?),
-                Kind::Text | Kind::Time => Cell::Text(row.text(&column.name)?),
+                ColumnKind::Number => Cell::Number(row.optional_unsigned(&column.name)?),
+                ColumnKind::Text | ColumnKind::Time => {
+                    Cell::Text(row.optional_string(&column.name)?)
+                }
             })
         };
         self.columns.iter().map(cell).collect()
@@ -141,43 +148,43 @@ impl Table {
 impl Column {
     fn new((name, declared, is_key): (String, String, bool)) -> anyhow::Result<Self> {
         let kind = match declared.as_str() {
-            "INTEGER" => Kind::Number,
-            "TEXT" if name.ends_with("_at") => Kind::Time,
-            "TEXT" => Kind::Text,
+            "INTEGER" => ColumnKind::Number,
+            "TEXT" if name.ends_with("_at") => ColumnKind::Time,
+            "TEXT" => ColumnKind::Text,
             _ => bail!("the column {name} has type {declared}; expected INTEGER or TEXT"),
         };
         Ok(Self { name, kind, is_key })
     }
 
-    fn in_file(&self) -> String {
+    fn sqlite_expression(&self) -> String {
         let name = &self.name;
         match self.kind {
-            Kind::Number | Kind::Text => format!("t.`{name}` AS `{name}`"),
-            Kind::Time => format!(
+            ColumnKind::Number | ColumnKind::Text => format!("t.`{name}` AS `{name}`"),
+            ColumnKind::Time => format!(
                 "substr(t.`{name}`, 1, 19) || '.' || substr(substr(t.`{name}`, 21) || '000000', 1, 6) AS `{name}`"
             ),
         }
     }
 
-    fn on_server(&self) -> String {
+    fn mysql_expression(&self) -> String {
         let name = &self.name;
         match self.kind {
-            Kind::Number => format!("CAST(t.`{name}` AS SIGNED) AS `{name}`"),
-            Kind::Text => format!("CAST(t.`{name}` AS CHAR) AS `{name}`"),
-            Kind::Time => {
+            ColumnKind::Number => format!("CAST(t.`{name}` AS SIGNED) AS `{name}`"),
+            ColumnKind::Text => format!("CAST(t.`{name}` AS CHAR) AS `{name}`"),
+            ColumnKind::Time => {
                 format!("DATE_FORMAT(t.`{name}`, '%Y-%m-%d %H:%i:%s.%f') AS `{name}`")
             }
         }
     }
 }
 
-fn list(columns: &[Column], text: impl Fn(&Column) -> String) -> String {
+fn join_columns(columns: &[Column], text: impl Fn(&Column) -> String) -> String {
     columns.iter().map(text).collect::<Vec<_>>().join(", ")
 }
 
 /// The condition `(a, b) > (?, ?)`, written as `a > ? OR a = ? AND b > ?`. MariaDB uses an index
 /// only for this form.
-fn is_after(key: &[String]) -> String {
+fn after_key_condition(key: &[String]) -> String {
     let mut equal = String::new();
     let mut cases = Vec::new();
     for column in key {

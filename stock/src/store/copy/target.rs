@@ -6,27 +6,27 @@
 
 use anyhow::{Context as _, ensure};
 
-use super::BATCH;
+use super::ROWS_PER_BATCH;
 use super::rows::Cells;
-use super::tables::{Table, kept};
+use super::tables::{CopiedTable, leak_sql};
 use crate::store::db::mysql::WRITE_GATE;
 use crate::store::db::statement::{Sql, Statement};
-use crate::store::schema::COPY_MARK;
+use crate::store::schema::COPY_MARK_VERSION;
 use crate::store::{Store, StoreError};
 
-const MARK: Sql = Sql::same(
+const INSERT_COPY_MARK: Sql = Sql::portable(
     "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time)
     VALUES (?, 'breaking: `stock copy` is unfinished', FALSE, '', ?)",
 );
 
-const TAKE_OVER: Sql =
-    Sql::same("UPDATE _sqlx_migrations SET execution_time = ? WHERE version = ?");
+const TAKE_OVER_COPY_MARK: Sql =
+    Sql::portable("UPDATE _sqlx_migrations SET execution_time = ? WHERE version = ?");
 
-const LOCK_MARK: Sql = Sql::same(
+const LOCK_COPY_MARK: Sql = Sql::portable(
     "SELECT version FROM _sqlx_migrations WHERE version = ? AND execution_time = ? FOR UPDATE",
 );
 
-const UNMARK: Sql = Sql::same("DELETE FROM _sqlx_migrations WHERE version = ?");
+const DELETE_COPY_MARK: Sql = Sql::portable("DELETE FROM _sqlx_migrations WHERE version = ?");
 
 #[derive(Debug)]
 pub(super) struct Target<'a> {
@@ -43,15 +43,24 @@ impl<'a> Target<'a> {
 
     /// Takes the mark of an unfinished copy. False if there is none.
     pub(super) async fn take_over(&self) -> Result<bool, StoreError> {
-        let statement = Statement::new(&TAKE_OVER, [self.run.into(), COPY_MARK.into()]);
-        Ok(unless_missing(self.store.execute(statement).await)? > 0)
+        let statement = Statement::new(
+            &TAKE_OVER_COPY_MARK,
+            [self.run.into(), COPY_MARK_VERSION.into()],
+        );
+        Ok(default_if_table_missing(self.store.execute(statement).await)? > 0)
     }
 
     /// Deletes the rows of an unfinished copy, and then its mark. `TRUNCATE` needs a right that the
     /// service's user lacks.
-    pub(super) async fn undo(&self, tables: &[Table]) -> anyhow::Result<()> {
+    pub(super) async fn delete_unfinished_copy(
+        &self,
+        tables: &[CopiedTable],
+    ) -> anyhow::Result<()> {
         for table in tables {
-            let delete = kept(format!("DELETE FROM `{}` LIMIT {BATCH}", table.name));
+            let delete = leak_sql(format!(
+                "DELETE FROM `{}` LIMIT {ROWS_PER_BATCH}",
+                table.name
+            ));
             // Delete in batches until the table is empty, and check before the first delete too.
             // The table may be missing if an older version of this program began the copy.
             // `has_rows` returns false for a missing table, whereas DELETE would fail.
@@ -63,7 +72,7 @@ impl<'a> Target<'a> {
     }
 
     /// Creates the tables and the mark. Changes nothing if the database is not empty.
-    pub(super) async fn begin(&self, tables: &[Table]) -> anyhow::Result<()> {
+    pub(super) async fn prepare(&self, tables: &[CopiedTable]) -> anyhow::Result<()> {
         for table in tables {
             ensure!(
                 !self.has_rows(table).await?,
@@ -72,7 +81,10 @@ impl<'a> Target<'a> {
             );
         }
         self.store.migrate().await?;
-        let mark = Statement::new(&MARK, [COPY_MARK.into(), self.run.into()]);
+        let mark = Statement::new(
+            &INSERT_COPY_MARK,
+            [COPY_MARK_VERSION.into(), self.run.into()],
+        );
         let marked = self.store.execute(mark).await;
         marked.context("cannot mark the copy as unfinished")?;
         Ok(())
@@ -80,40 +92,44 @@ impl<'a> Target<'a> {
 
     /// Removes the mark, so that instances can start.
     pub(super) async fn finish(&self) -> anyhow::Result<()> {
-        let unmark = Statement::new(&UNMARK, [COPY_MARK.into()]);
+        let unmark = Statement::new(&DELETE_COPY_MARK, [COPY_MARK_VERSION.into()]);
         self.write(&[unmark]).await
     }
 
-    pub(super) async fn insert(&self, table: &Table, rows: &[Cells]) -> anyhow::Result<()> {
-        self.write(&table.inserts(rows)).await
+    pub(super) async fn insert(&self, table: &CopiedTable, rows: &[Cells]) -> anyhow::Result<()> {
+        self.write(&table.insert_statements(rows)).await
     }
 
     /// Gives new rows larger numbers than this one. Otherwise those of pruned rows could be used
     /// again.
-    pub(super) async fn number_after(&self, table: &Table, last: u64) -> Result<(), StoreError> {
+    pub(super) async fn set_auto_increment_above(
+        &self,
+        table: &CopiedTable,
+        last: u64,
+    ) -> Result<(), StoreError> {
         let text = format!("ALTER TABLE `{}` AUTO_INCREMENT = {}", table.name, last + 1);
         let mut session = self.store.reads.session().await?;
-        session.text(format!("{WRITE_GATE};{text}")).await?;
-        session.back();
+        session.fetch_raw(format!("{WRITE_GATE};{text}")).await?;
+        session.return_to_pool();
         Ok(())
     }
 
     /// The next rows after this one, or the first rows.
     pub(super) async fn rows_after(
         &self,
-        table: &Table,
+        table: &CopiedTable,
         after: Option<&Cells>,
     ) -> Result<Vec<Cells>, StoreError> {
         let mut session = self.store.reads.session().await?;
-        let rows = session.all(table.page(after)).await?;
-        session.back();
-        rows.iter().map(|row| table.cells(row)).collect()
+        let rows = session.fetch_all(table.page_statement(after)).await?;
+        session.return_to_pool();
+        rows.iter().map(|row| table.parse_row(row)).collect()
     }
 
     /// Runs statements in a transaction, if this run still has the mark.
     pub(super) async fn write(&self, statements: &[Statement<'_>]) -> anyhow::Result<()> {
         let mut transaction = self.store.begin().await?;
-        let lock = Statement::new(&LOCK_MARK, [COPY_MARK.into(), self.run.into()]);
+        let lock = Statement::new(&LOCK_COPY_MARK, [COPY_MARK_VERSION.into(), self.run.into()]);
         let marks = transaction.find(lock, |_| Ok(())).await?;
         ensure!(
             !marks.is_empty(),
@@ -127,17 +143,17 @@ impl<'a> Target<'a> {
         Ok(transaction.commit().await?)
     }
 
-    async fn has_rows(&self, table: &Table) -> Result<bool, StoreError> {
+    async fn has_rows(&self, table: &CopiedTable) -> Result<bool, StoreError> {
         let text = format!("SELECT 1 FROM `{}` LIMIT 1", table.name);
         let mut session = self.store.reads.session().await?;
-        let rows = unless_missing(session.text(text).await)?;
-        session.back();
+        let rows = default_if_table_missing(session.fetch_raw(text).await)?;
+        session.return_to_pool();
         Ok(!rows.is_empty())
     }
 }
 
 /// Takes a missing table for an empty one.
-fn unless_missing<T: Default>(result: Result<T, StoreError>) -> Result<T, StoreError> {
+fn default_if_table_missing<T: Default>(result: Result<T, StoreError>) -> Result<T, StoreError> {
     match result {
         Err(StoreError::MissingTable(_)) => Ok(T::default()),
         result => result,

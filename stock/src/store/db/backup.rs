@@ -17,7 +17,7 @@ use tempfile::{NamedTempFile, TempPath};
 use crate::store::StoreError;
 
 /// The endings of the files that SQLite keeps beside a database.
-const COMPANIONS: [&str; 3] = ["-wal", "-shm", "-journal"];
+const SIDE_FILE_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// The result of [`restore`].
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(crate) struct Restored {
 /// Copies a database to a new file, without delaying its writers. Returns the number of records.
 pub(crate) async fn write(database: &Path, file: &Path) -> anyhow::Result<i64> {
     let file = std::path::absolute(file)?;
-    for taken in ["", "-wal", "-journal"].map(|ending| with_ending(&file, ending)) {
+    for taken in ["", "-wal", "-journal"].map(|suffix| with_suffix(&file, suffix)) {
         ensure!(
             !taken.exists(),
             "{} exists; choose another name",
@@ -38,7 +38,7 @@ pub(crate) async fn write(database: &Path, file: &Path) -> anyhow::Result<i64> {
         );
     }
     let copy = copy_beside(database, &file).await?;
-    let records = check(&copy).await?;
+    let records = verify_copy(&copy).await?;
     copy.persist_noclobber(&file)?;
     sync_folder(&file)?;
     Ok(records)
@@ -50,11 +50,11 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
     let database = fs::canonicalize(database).or_else(|_| std::path::absolute(database))?;
     ensure!(!database.is_dir(), "the database is a folder");
     let copy = copy_beside(file, &database).await?;
-    let records = check(&copy).await?;
+    let records = verify_copy(&copy).await?;
     if database.exists() {
-        inherit_access(&copy, &database)
+        inherit_owner_and_mode(&copy, &database)
             .context("cannot give the restored file the database's owner and permissions")?;
-        close_log(&database).await?;
+        checkpoint_wal(&database).await?;
     } else if let Some(folder) = database.parent() {
         // There is no old database whose owner the restored file could inherit, so use the folder's
         // owner. Otherwise a restore by root would leave a file that the service cannot open.
@@ -74,7 +74,7 @@ async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
     let copy = NamedTempFile::with_prefix_in(".stock-copy-", folder)
         .with_context(|| format!("cannot write in {}", folder.display()))?;
     let name = copy.path().to_str().context("the path is not UTF-8")?;
-    let mut connection = options(source).read_only(true).connect().await?;
+    let mut connection = connect_options(source).read_only(true).connect().await?;
     let vacuum = sqlx::query("VACUUM INTO ?").bind(name);
     let copied = vacuum.execute(&mut connection).await;
     connection.close().await?;
@@ -84,17 +84,17 @@ async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
 }
 
 /// Returns the number of records, if the file is a sound database of this program.
-async fn check(copy: &Path) -> anyhow::Result<i64> {
-    let mut connection = options(copy).connect().await?;
-    let checked = count_records(&mut connection).await;
+async fn verify_copy(copy: &Path) -> anyhow::Result<i64> {
+    let mut connection = connect_options(copy).connect().await?;
+    let checked = verify_and_count_records(&mut connection).await;
     connection.close().await?;
     checked
 }
 
-async fn count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64> {
-    let verdict = sqlx::query_scalar("PRAGMA integrity_check(1)");
-    let verdict: String = verdict.fetch_one(&mut *connection).await?;
-    ensure!(verdict == "ok", "the file is damaged: {verdict}");
+async fn verify_and_count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64> {
+    let integrity = sqlx::query_scalar("PRAGMA integrity_check(1)");
+    let integrity: String = integrity.fetch_one(&mut *connection).await?;
+    ensure!(integrity == "ok", "the file is damaged: {integrity}");
     let count = "SELECT COUNT(*) FROM product_stocks WHERE EXISTS (SELECT 1 FROM _sqlx_migrations)";
     let count = sqlx::query_scalar(count).fetch_one(connection).await;
     match count.map_err(StoreError::from) {
@@ -110,9 +110,9 @@ async fn count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64>
 
 /// Moves the commits of the log into the database. SQLite rejects that while another process has
 /// the database open.
-async fn close_log(database: &Path) -> anyhow::Result<()> {
+async fn checkpoint_wal(database: &Path) -> anyhow::Result<()> {
     let closed = async {
-        let mut connection = options(database).connect().await?;
+        let mut connection = connect_options(database).connect().await?;
         let changed = connection.execute("PRAGMA journal_mode = DELETE").await;
         connection.close().await?;
         changed
@@ -128,7 +128,7 @@ async fn close_log(database: &Path) -> anyhow::Result<()> {
 /// Gives the database a second name, and moves its companions there. Its own name is never missing,
 /// because a start would make an empty database then.
 fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
-    let name = |number: u32| with_ending(database, &format!(".replaced-{number}"));
+    let name = |number: u32| with_suffix(database, &format!(".replaced-{number}"));
     let mut number = 1;
     while name(number).exists() {
         number += 1;
@@ -139,10 +139,10 @@ fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
     if exists && fs::hard_link(database, &kept).is_err() {
         fs::copy(database, &kept)?;
     }
-    for ending in COMPANIONS {
-        let companion = with_ending(database, ending);
-        if companion.exists() {
-            fs::rename(companion, with_ending(&kept, ending))?;
+    for suffix in SIDE_FILE_SUFFIXES {
+        let side_file = with_suffix(database, suffix);
+        if side_file.exists() {
+            fs::rename(side_file, with_suffix(&kept, suffix))?;
         }
     }
     sync_folder(database)?;
@@ -150,7 +150,7 @@ fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
 }
 
 /// The service must be able to write the file, also if root restores it.
-fn inherit_access(copy: &Path, database: &Path) -> io::Result<()> {
+fn inherit_owner_and_mode(copy: &Path, database: &Path) -> io::Result<()> {
     inherit_owner(copy, database)?;
     fs::set_permissions(copy, fs::metadata(database)?.permissions())
 }
@@ -175,12 +175,12 @@ fn sync_folder(file: &Path) -> io::Result<()> {
     }
 }
 
-fn options(file: &Path) -> SqliteConnectOptions {
+fn connect_options(file: &Path) -> SqliteConnectOptions {
     SqliteConnectOptions::new().filename(file)
 }
 
-fn with_ending(path: &Path, ending: &str) -> PathBuf {
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(ending);
+    name.push(suffix);
     name.into()
 }

@@ -14,14 +14,14 @@ use crate::domain::request::RequestId;
 
 /// How many commits are remembered. Replicas apply commits in order, so the last one would be
 /// enough. But the responses to simultaneous commits arrive in any order.
-pub(super) const RECENT_COMMITS: usize = 64;
+pub(super) const MAX_RECENT_COMMITS: usize = 64;
 
 /// How long a commit proves that commits finish.
-const PROOF_LASTS: Duration = Duration::from_secs(60);
+const HEALTHY_STATUS_TTL: Duration = Duration::from_secs(60);
 
 /// How long a failed write proves that the disk is full. This is longer than the alert's delay, so
 /// that a single failed order raises it.
-const FULL_LASTS: Duration = Duration::from_secs(120);
+const DISK_FULL_STATUS_TTL: Duration = Duration::from_secs(120);
 
 /// Identifies a log entry on any host. The request id tells it from another host's own change of
 /// the same record.
@@ -44,24 +44,24 @@ impl From<&LogEntry> for EntryId {
 
 /// The commits of one store. All clones share them.
 #[derive(Debug, Clone, Default)]
-pub(in crate::store) struct Commits(Arc<Shared>);
+pub(in crate::store) struct CommitTracker(Arc<SharedTracker>);
 
 #[derive(Debug, Default)]
-struct Shared {
-    state: Mutex<State>,
+struct SharedTracker {
+    state: Mutex<TrackerState>,
     slow: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct TrackerState {
     /// One log entry of each recent commit, the oldest first.
     recent: VecDeque<EntryId>,
-    health: Health,
+    health: CommitHealth,
 }
 
 /// Whether commits finish.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Health {
+enum CommitHealth {
     /// Nothing has been committed yet, or a transaction is slow.
     #[default]
     Unknown,
@@ -74,30 +74,30 @@ enum Health {
     Full(Instant),
 }
 
-impl Commits {
+impl CommitTracker {
     /// Notes a successful commit by one of its log entries.
-    pub(super) fn note(&self, entry: EntryId) {
+    pub(super) fn note_commit(&self, entry: EntryId) {
         let mut state = self.0.state.lock();
-        if state.recent.len() == RECENT_COMMITS {
+        if state.recent.len() == MAX_RECENT_COMMITS {
             state.recent.pop_front();
         }
         state.recent.push_back(entry);
-        state.health = Health::Finished(Instant::now());
+        state.health = CommitHealth::Finished(Instant::now());
     }
 
     /// Notes that a transaction waits long for a response. It may wait for its commit, or behind
     /// one that hangs.
     pub(super) fn note_slow(&self) {
         let mut state = self.0.state.lock();
-        if let Health::Finished(_) = state.health {
-            state.health = Health::Unknown;
+        if let CommitHealth::Finished(_) = state.health {
+            state.health = CommitHealth::Unknown;
         }
         self.0.slow.notify_one();
     }
 
     /// Notes that a write has failed for lack of space.
     pub(in crate::store) fn note_full(&self) {
-        self.0.state.lock().health = Health::Full(Instant::now());
+        self.0.state.lock().health = CommitHealth::Full(Instant::now());
     }
 
     /// Returns the recent commits since the previous call.
@@ -110,44 +110,44 @@ impl Commits {
     not(feature = "service"),
     allow(dead_code, reason = "only the service makes trial commits")
 )]
-impl Commits {
+impl CommitTracker {
     /// Whether only a trial commit can tell if commits finish.
     pub(in crate::store) fn needs_trial(&self) -> bool {
         match self.0.state.lock().health {
-            Health::Finished(at) => at.elapsed() >= PROOF_LASTS,
-            Health::Full(at) => at.elapsed() >= FULL_LASTS,
-            Health::Unknown | Health::Hanging => true,
+            CommitHealth::Finished(at) => at.elapsed() >= HEALTHY_STATUS_TTL,
+            CommitHealth::Full(at) => at.elapsed() >= DISK_FULL_STATUS_TTL,
+            CommitHealth::Unknown | CommitHealth::Hanging => true,
         }
     }
 
     pub(in crate::store) fn note_finished_trial(&self) {
         let mut state = self.0.state.lock();
         // A real write may have found no space during the trial.
-        if !matches!(state.health, Health::Full(at) if at.elapsed() < FULL_LASTS) {
-            state.health = Health::Finished(Instant::now());
+        if !matches!(state.health, CommitHealth::Full(at) if at.elapsed() < DISK_FULL_STATUS_TTL) {
+            state.health = CommitHealth::Finished(Instant::now());
         }
     }
 
     pub(in crate::store) fn note_hanging_trial(&self) {
-        self.0.state.lock().health = Health::Hanging;
+        self.0.state.lock().health = CommitHealth::Hanging;
     }
 
     /// Whether the latest trial did not finish, and no commit has finished since.
     pub(in crate::store) fn are_hanging(&self) -> bool {
-        self.0.state.lock().health == Health::Hanging
+        self.0.state.lock().health == CommitHealth::Hanging
     }
 
     /// Notes that another instance has committed a change for this one.
     pub(in crate::store) fn note_forwarded_commit(&self) {
         let mut state = self.0.state.lock();
-        if let Health::Full(_) = state.health {
-            state.health = Health::Finished(Instant::now());
+        if let CommitHealth::Full(_) = state.health {
+            state.health = CommitHealth::Finished(Instant::now());
         }
     }
 
     /// Whether a write has found no space, and none has succeeded since.
     pub(in crate::store) fn is_full(&self) -> bool {
-        matches!(self.0.state.lock().health, Health::Full(_))
+        matches!(self.0.state.lock().health, CommitHealth::Full(_))
     }
 
     /// Resolves when a transaction has been slow since the previous call.
@@ -175,12 +175,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_trial_commit_is_due_a_minute_after_the_latest_trial_or_real_commit() {
-        let commits = Commits::default();
+        let commits = CommitTracker::default();
         assert!(commits.needs_trial());
         commits.note_finished_trial();
         advance(59 * SECOND).await;
         assert!(!commits.needs_trial());
-        commits.note(entry(1));
+        commits.note_commit(entry(1));
         advance(59 * SECOND).await;
         assert!(!commits.needs_trial());
         advance(SECOND).await;
@@ -189,8 +189,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn after_a_slow_transaction_trial_commits_are_due_until_a_commit_finishes() {
-        let commits = Commits::default();
-        commits.note(entry(1));
+        let commits = CommitTracker::default();
+        commits.note_commit(entry(1));
         assert!(commits.until_slow().now_or_never().is_none());
         commits.note_slow();
         assert!(commits.until_slow().now_or_never().is_some());
@@ -198,13 +198,13 @@ mod tests {
         commits.note_hanging_trial();
         commits.note_slow();
         assert!(commits.needs_trial() && commits.are_hanging());
-        commits.note(entry(2));
+        commits.note_commit(entry(2));
         assert!(!commits.needs_trial() && !commits.are_hanging());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_full_disk_counts_until_a_real_commit_or_a_trial_two_minutes_later() {
-        let commits = Commits::default();
+        let commits = CommitTracker::default();
         commits.note_full();
         commits.note_slow();
         commits.note_finished_trial();
@@ -215,14 +215,14 @@ mod tests {
         commits.note_finished_trial();
         assert!(!commits.is_full());
         commits.note_full();
-        commits.note(entry(1));
+        commits.note_commit(entry(1));
         assert!(!commits.is_full());
     }
 
     #[test]
     fn the_commit_tracker_keeps_only_the_latest_commits() {
-        let commits = Commits::default();
-        (1..=100).for_each(|version| commits.note(entry(version)));
+        let commits = CommitTracker::default();
+        (1..=100).for_each(|version| commits.note_commit(entry(version)));
         let versions = commits.take_recent().into_iter().map(|it| it.version);
         assert_eq!(Vec::from_iter(versions), Vec::from_iter(37..=100));
     }

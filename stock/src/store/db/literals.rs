@@ -6,29 +6,29 @@
 use super::statement::{Statement, Value};
 
 /// A statement with its values in the places of the question marks.
-pub(super) fn filled(statement: &Statement<'_>) -> String {
+pub(super) fn inline_values(statement: &Statement<'_>) -> String {
     let sql = statement.sql.mysql;
     debug_assert_eq!(sql.matches('?').count(), statement.values.len(), "{sql}");
     let mut text = String::with_capacity(2 * sql.len());
     let mut pieces = sql.split('?');
     text.push_str(pieces.next().unwrap_or_default());
     for (value, piece) in statement.values.iter().zip(pieces) {
-        push(&mut text, value);
+        push_literal(&mut text, value);
         text.push_str(piece);
     }
     text
 }
 
-fn push(text: &mut String, value: &Value<'_>) {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+fn push_literal(text: &mut String, value: &Value<'_>) {
+    const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
     match value {
         Value::Number(Some(number)) => text.push_str(itoa::Buffer::new().format(*number)),
         Value::Text(Some(value)) => {
             // Mark the hex literal as UTF-8 text, because MySQL reads no JSON from a binary string.
             text.push_str("_utf8mb4 X'");
             for byte in value.bytes() {
-                text.push(char::from(DIGITS[usize::from(byte >> 4)]));
-                text.push(char::from(DIGITS[usize::from(byte & 15)]));
+                text.push(char::from(HEX_DIGITS[usize::from(byte >> 4)]));
+                text.push(char::from(HEX_DIGITS[usize::from(byte & 15)]));
             }
             text.push('\'');
         }
@@ -36,19 +36,19 @@ fn push(text: &mut String, value: &Value<'_>) {
         Value::Tuples(rows) => {
             for (index, row) in rows.iter().enumerate() {
                 text.push_str(if index == 0 { "(" } else { ",(" });
-                push_list(text, row);
+                push_literals(text, row);
                 text.push(')');
             }
         }
     }
 }
 
-fn push_list(text: &mut String, values: &[Value<'_>]) {
+fn push_literals(text: &mut String, values: &[Value<'_>]) {
     for (index, value) in values.iter().enumerate() {
         if index > 0 {
             text.push(',');
         }
-        push(text, value);
+        push_literal(text, value);
     }
 }
 
@@ -59,19 +59,19 @@ mod tests {
 
     #[test]
     fn strings_in_inlined_sql_tuples_are_hex_encoded() {
-        const SQL: Sql = Sql::same("VALUES ?");
+        const SQL: Sql = Sql::portable("VALUES ?");
         let row = vec![1.into(), "'\\a".into(), None::<&str>.into()];
         let statement = Statement::new(&SQL, [Value::Tuples(vec![row.clone(), row])]);
         let row = "(1,_utf8mb4 X'275c61',NULL)";
-        assert_eq!(filled(&statement), format!("VALUES {row},{row}"));
+        assert_eq!(inline_values(&statement), format!("VALUES {row},{row}"));
     }
 
     #[test]
     fn sql_placeholders_are_replaced_by_their_values_as_literals() {
-        const SQL: Sql = Sql::same("a = ?, b = ? WHERE c = ? AND d IS NOT NULL");
+        const SQL: Sql = Sql::portable("a = ?, b = ? WHERE c = ? AND d IS NOT NULL");
         let statement = Statement::new(&SQL, [7.into(), None::<u64>.into(), "'?".into()]);
         assert_eq!(
-            filled(&statement),
+            inline_values(&statement),
             "a = 7, b = NULL WHERE c = _utf8mb4 X'273f' AND d IS NOT NULL"
         );
     }

@@ -11,9 +11,9 @@ use sqlx::migrate::{Migration, MigrationType, Migrator};
 use crate::failpoint;
 
 /// The files of this name in `migrations/mysql` and `migrations/sqlite`.
-macro_rules! files {
+macro_rules! migration_files {
     ($name:literal) => {
-        Files {
+        MigrationFiles {
             name: $name,
             mysql: include_str!(concat!("../../../migrations/mysql/", $name, ".sql")),
             sqlite: include_str!(concat!("../../../migrations/sqlite/", $name, ".sql")),
@@ -27,24 +27,24 @@ macro_rules! files {
 /// The statement adds something with a name (a table, columns, an index), or writes rows. Add an
 /// index with `ALTER TABLE … ADD INDEX name`: `CREATE INDEX` needs a right that the service's user
 /// does not have.
-const ALL: &[Files] = &[
-    files!("0001_product_stocks"),
-    files!("0002_product_stock_logs"),
-    files!("0003_stock_holds"),
-    files!("0004_stock_lock_nodes"),
-    files!("0005_stock_holds_lapsed"),
-    files!("0006_product_stock_logs_notes"),
-    files!("0007_stock_skus"),
-    files!("0008_product_stocks_warehouse"),
-    files!("0009_stock_holds_open"),
-    files!("0010_stock_feed"),
-    files!("0011_stock_instances"),
-    files!("0012_stock_holds_totals"),
-    files!("0013_stock_holds_live"),
-    files!("0014_stock_customer_orders"),
-    files!("0015_product_stock_logs_lost_lines"),
-    files!("0016_stock_former_skus"),
-    files!("0017_stock_facts"),
+const ALL_MIGRATIONS: &[MigrationFiles] = &[
+    migration_files!("0001_product_stocks"),
+    migration_files!("0002_product_stock_logs"),
+    migration_files!("0003_stock_holds"),
+    migration_files!("0004_stock_lock_nodes"),
+    migration_files!("0005_stock_holds_lapsed"),
+    migration_files!("0006_product_stock_logs_notes"),
+    migration_files!("0007_stock_skus"),
+    migration_files!("0008_product_stocks_warehouse"),
+    migration_files!("0009_stock_holds_open"),
+    migration_files!("0010_stock_feed"),
+    migration_files!("0011_stock_instances"),
+    migration_files!("0012_stock_holds_totals"),
+    migration_files!("0013_stock_holds_live"),
+    migration_files!("0014_stock_customer_orders"),
+    migration_files!("0015_product_stock_logs_lost_lines"),
+    migration_files!("0016_stock_former_skus"),
+    migration_files!("0017_stock_facts"),
 ];
 
 pub(in crate::store) static MYSQL: LazyLock<Migrator> =
@@ -53,15 +53,15 @@ pub(in crate::store) static SQLITE: LazyLock<Migrator> =
     LazyLock::new(|| migrator(|files| files.sqlite));
 
 /// One migration in both dialects.
-struct Files {
+struct MigrationFiles {
     name: &'static str,
     mysql: &'static str,
     sqlite: &'static str,
 }
 
 /// Migrations that also run on the tables of newer versions.
-fn migrator(dialect: fn(&Files) -> &'static str) -> Migrator {
-    let migrations = (1..).zip(ALL).map(|(version, files)| {
+fn migrator(dialect: fn(&MigrationFiles) -> &'static str) -> Migrator {
+    let migrations = (1..).zip(ALL_MIGRATIONS).map(|(version, files)| {
         let words: Vec<_> = files.name.split('_').skip(1).collect();
         let description = words.join(" ").into();
         let sql = SqlStr::from_static(dialect(files));
@@ -74,13 +74,13 @@ fn migrator(dialect: fn(&Files) -> &'static str) -> Migrator {
 
 /// Whether a test wants to end the process at this moment: `before`, `during` or `after` the
 /// statement.
-pub(in crate::store) fn is_cut_off(moment: &str, migration: &Migration) -> bool {
+pub(in crate::store) fn is_failpoint_planted(moment: &str, migration: &Migration) -> bool {
     failpoint::planted(&format!("{moment}-migration-{}", migration.version))
 }
 
 /// Waits for the end of the process, if a test wants to end it at this moment.
-pub(in crate::store) async fn reached(moment: &str, migration: &Migration) {
-    if is_cut_off(moment, migration) {
+pub(in crate::store) async fn pause_at_failpoint(moment: &str, migration: &Migration) {
+    if is_failpoint_planted(moment, migration) {
         tracing::warn!("paused {moment} migration {}", migration.version);
         std::future::pending::<()>().await;
     }

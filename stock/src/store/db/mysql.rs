@@ -21,14 +21,14 @@ use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
 use self::backoff::Backoff;
-use self::connect::{Mode, Purpose, connect, reach};
-use self::hosts::Hosts;
-use self::pool::Link;
-use self::status::Status;
+use self::connect::{AccessMode, PoolPurpose, connect, connect_to_any_address};
+use self::hosts::HostFollower;
+use self::pool::HostPools;
+use self::status::ServerStatus;
 use self::topology::Topology;
-use super::commits::Commits;
-use super::setbacks::Setbacks;
-use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
+use super::commits::CommitTracker;
+use super::setbacks::DataLossSignal;
+use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use super::url::MySqlUrl;
 use crate::store::{Access, DatabaseLock, StoreError};
 
@@ -37,29 +37,29 @@ pub(in crate::store) use self::server::durability_warnings;
 pub(in crate::store) use self::status::WRITE_GATE;
 
 /// The lock for unlocking expired holds. Instances do not wait for it.
-const EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
+const TRY_EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
 
 /// The pause between two checks of which address of a host name responds.
-const ADDRESS_CHECK: Duration = Duration::from_secs(1);
+const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long new connections may use certificate files that were read earlier.
-const CERTIFICATE_RELOAD: Duration = Duration::from_secs(1);
+const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connections to the host in use, or the reason why no host is in use.
-type Chosen = Result<Link, StoreError>;
+type ChosenHost = Result<HostPools, StoreError>;
 
 /// The connections of one purpose, to whichever host is in use.
 #[derive(Debug)]
-pub(in crate::store) struct Server {
-    chosen: watch::Receiver<Chosen>,
-    purpose: Purpose,
+pub(in crate::store) struct FailoverPool {
+    chosen: watch::Receiver<ChosenHost>,
+    purpose: PoolPurpose,
     access: Access,
-    pub(super) commits: Commits,
+    pub(super) commits: CommitTracker,
     /// Follows the writing host, or the addresses of a single one. Also reloads the certificates.
     task: Arc<AbortOnDropHandle<()>>,
 }
 
-impl Server {
+impl FailoverPool {
     /// A free connection, and its pool. If the host changes meanwhile, it leads to the new one.
     pub(super) async fn acquire(&self) -> Result<(PoolConnection<MySql>, Connections), StoreError> {
         let mut chosen = self.chosen.clone();
@@ -89,7 +89,7 @@ impl Server {
 
     /// How many connections can be in use at once.
     pub(super) fn size(&self) -> u32 {
-        self.purpose.share(self.access)
+        self.purpose.pool_size(self.access)
     }
 
     pub(super) async fn close(&self) {
@@ -99,9 +99,9 @@ impl Server {
         }
     }
 
-    fn connections(&self, chosen: &Chosen) -> Result<Connections, StoreError> {
-        let link = chosen.as_ref().map_err(StoreError::clone)?;
-        Ok(link.connections(self.purpose).clone())
+    fn connections(&self, chosen: &ChosenHost) -> Result<Connections, StoreError> {
+        let pools = chosen.as_ref().map_err(StoreError::clone)?;
+        Ok(pools.connections(self.purpose).clone())
     }
 }
 
@@ -111,27 +111,27 @@ impl Server {
 pub(super) async fn open(
     url: &MySqlUrl,
     access: Access,
-    setbacks: &Setbacks,
-) -> Result<[Server; 2], StoreError> {
-    let commits = Commits::default();
+    data_loss: &DataLossSignal,
+) -> Result<[FailoverPool; 2], StoreError> {
+    let commits = CommitTracker::default();
     let (chosen, follow) = if url.has_several_hosts() {
-        let hosts = Hosts::open(url, access, setbacks.clone()).await?;
+        let hosts = HostFollower::open(url, access, data_loss.clone()).await?;
         (hosts.chosen(), hosts.follow(commits.clone()).boxed())
     } else {
-        let (mut connection, options) = reach(&url.options).await?;
+        let (mut connection, options) = connect_to_any_address(&url.options).await?;
         check_server(&mut connection).await?;
-        let status = within(DATABASE_TIMEOUT, Status::of(&mut connection)).await?;
+        let status = with_timeout(DATABASE_TIMEOUT, ServerStatus::read(&mut connection)).await?;
         connection.close().await?;
-        let link = Link::new(&options, &status, access, Mode::ReadWrite, setbacks);
-        let (_, chosen) = watch::channel(Ok(link.clone()));
-        (chosen, follow_address(url.clone(), link).boxed())
+        let pools = HostPools::new(&options, &status, access, AccessMode::ReadWrite, data_loss);
+        let (_, chosen) = watch::channel(Ok(pools.clone()));
+        (chosen, follow_address(url.clone(), pools).boxed())
     };
     let reload = reload_certificates(chosen.clone());
     let task = tokio::spawn(async {
         tokio::join!(follow, reload);
     });
     let task = Arc::new(AbortOnDropHandle::new(task));
-    Ok(Purpose::ALL.map(|purpose| Server {
+    Ok(PoolPurpose::ALL.map(|purpose| FailoverPool {
         chosen: chosen.clone(),
         purpose,
         access,
@@ -142,7 +142,7 @@ pub(super) async fn open(
 
 /// Rejects a server that cannot work, and warns of one that is not supported.
 async fn check_server(connection: &mut MySqlConnection) -> Result<(), StoreError> {
-    let topology = within(DATABASE_TIMEOUT, Topology::of(connection)).await?;
+    let topology = with_timeout(DATABASE_TIMEOUT, Topology::read(connection)).await?;
     server::check_version(&topology.version)?;
     for warning in topology.warnings() {
         tracing::warn!("this database server is not supported: {warning}");
@@ -151,41 +151,41 @@ async fn check_server(connection: &mut MySqlConnection) -> Result<(), StoreError
 }
 
 /// Brings the tables up to date. Other instances wait.
-pub(in crate::store) async fn migrate(server: &Server) -> Result<(), StoreError> {
+pub(in crate::store) async fn migrate(server: &FailoverPool) -> Result<(), StoreError> {
     let connections = server.connections(&server.chosen.borrow())?;
     // Use a connection outside the pool, because closing it releases the migration lock.
-    let mut connection = connections.separate().await?;
-    let outcome = migrate::run(&mut connection).await;
+    let mut connection = connections.connect_unpooled().await?;
+    let result = migrate::run(&mut connection).await;
     let closed = connection.close().await;
-    outcome?;
+    result?;
     Ok(closed?)
 }
 
 /// Lets the pools make new connections to the address of the host name that responds.
-async fn follow_address(url: MySqlUrl, link: Link) {
+async fn follow_address(url: MySqlUrl, pools: HostPools) {
     let host = url.options.get_host().trim_matches(['[', ']']);
     if host.parse::<IpAddr>().is_ok() {
         return;
     }
-    let mut backoff = Backoff::new(ADDRESS_CHECK);
+    let mut backoff = Backoff::new(ADDRESS_CHECK_INTERVAL);
     loop {
         tokio::time::sleep(backoff.pause()).await;
-        let reached = reach(&url.options).await;
-        backoff.note(reached.as_ref().err());
+        let reached = connect_to_any_address(&url.options).await;
+        backoff.note_result(reached.as_ref().err());
         if let Ok((connection, options)) = reached {
-            link.connect_with(&options);
-            let _ = within(PING_TIMEOUT, connection.close()).await;
+            pools.connect_with(&options);
+            let _ = with_timeout(PING_TIMEOUT, connection.close()).await;
         }
     }
 }
 
 /// Lets the pools pick up a renewed authority or client certificate. Only a new connection reads
 /// the files.
-async fn reload_certificates(chosen: watch::Receiver<Chosen>) {
+async fn reload_certificates(chosen: watch::Receiver<ChosenHost>) {
     loop {
-        tokio::time::sleep(CERTIFICATE_RELOAD).await;
-        if let Ok(link) = &*chosen.borrow() {
-            link.reload_certificates();
+        tokio::time::sleep(CERTIFICATE_RELOAD_INTERVAL).await;
+        if let Ok(pools) = &*chosen.borrow() {
+            pools.reload_certificates();
         }
     }
 }
@@ -196,8 +196,8 @@ pub(in crate::store) async fn expiry_lock(
     pool: &MySqlPool,
 ) -> Result<Option<DatabaseLock>, StoreError> {
     let mut connection = connect(&pool.connect_options()).await?;
-    let asked = sqlx::query_scalar::<_, Option<i64>>(EXPIRY_LOCK).fetch_one(&mut connection);
-    let granted = match within(DATABASE_TIMEOUT, asked).await {
+    let asked = sqlx::query_scalar::<_, Option<i64>>(TRY_EXPIRY_LOCK).fetch_one(&mut connection);
+    let granted = match with_timeout(DATABASE_TIMEOUT, asked).await {
         // Some clusters do not support named locks (`GET_LOCK`). Continue there as if the lock were
         // granted. That is safe, because the lock only keeps several instances from doing the same
         // work.

@@ -2,9 +2,9 @@
 
 use sqlx::sqlite::SqlitePool;
 
-use super::commits::Commits;
+use super::commits::CommitTracker;
 use super::session::Session;
-use super::setbacks::Setbacks;
+use super::setbacks::DataLossSignal;
 use super::url::DatabaseUrl;
 use super::{mysql, sqlite};
 use crate::store::{Access, StoreError};
@@ -12,8 +12,8 @@ use crate::store::{Access, StoreError};
 /// Connections are made when they are needed.
 #[derive(Debug)]
 pub(in crate::store) enum Pool {
-    MySql(mysql::Server),
-    Sqlite(SqlitePool, Commits),
+    MySql(mysql::FailoverPool),
+    Sqlite(SqlitePool, CommitTracker),
 }
 
 impl Pool {
@@ -21,16 +21,16 @@ impl Pool {
     pub(in crate::store) async fn open(
         url: &DatabaseUrl,
         access: Access,
-        setbacks: &Setbacks,
+        data_loss: &DataLossSignal,
     ) -> Result<[Self; 2], StoreError> {
         Ok(match url {
-            DatabaseUrl::MySql(url) => mysql::open(url, access, setbacks).await?.map(Self::MySql),
-            DatabaseUrl::Sqlite(url) => Self::of_sqlite(sqlite::open(url).await?),
+            DatabaseUrl::MySql(url) => mysql::open(url, access, data_loss).await?.map(Self::MySql),
+            DatabaseUrl::Sqlite(url) => Self::from_sqlite(sqlite::open(url).await?),
         })
     }
 
-    pub(in crate::store) fn of_sqlite(pools: [SqlitePool; 2]) -> [Self; 2] {
-        let commits = Commits::default();
+    pub(in crate::store) fn from_sqlite(pools: [SqlitePool; 2]) -> [Self; 2] {
+        let commits = CommitTracker::default();
         pools.map(|pool| Self::Sqlite(pool, commits.clone()))
     }
 
@@ -50,7 +50,7 @@ impl Pool {
     }
 
     #[cfg(feature = "service")]
-    pub(in crate::store) fn commits(&self) -> &Commits {
+    pub(in crate::store) fn commits(&self) -> &CommitTracker {
         match self {
             Self::MySql(server) => &server.commits,
             Self::Sqlite(_, commits) => commits,

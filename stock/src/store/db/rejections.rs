@@ -9,9 +9,9 @@ use crate::store::StoreError;
 
 /// The time of the latest event of one kind. All clones share the same time.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Latest(Arc<Mutex<Option<Instant>>>);
+pub(super) struct LastEventTime(Arc<Mutex<Option<Instant>>>);
 
-impl Latest {
+impl LastEventTime {
     pub(super) fn set(&self) {
         *self.0.lock() = Some(Instant::now());
     }
@@ -26,9 +26,9 @@ impl Latest {
 /// After a failover the old server may be read-only, and keep its connections. New ones lead to the
 /// new server. So older connections are not used again.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Rejections(pub(super) Latest);
+pub(super) struct LastRejection(pub(super) LastEventTime);
 
-impl Rejections {
+impl LastRejection {
     /// Each connection is replaced at most once a second, also if there is no other server.
     const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -17,14 +17,20 @@ pub(in crate::store) enum Row {
 }
 
 impl Row {
-    pub(in crate::store) fn number(&self, column: &str) -> Result<Option<i64>, sqlx::Error> {
+    pub(in crate::store) fn optional_signed(
+        &self,
+        column: &str,
+    ) -> Result<Option<i64>, sqlx::Error> {
         match self {
             Self::MySql(row) => row.try_get(column),
             Self::Sqlite(row) => row.try_get(column),
         }
     }
 
-    pub(in crate::store) fn text(&self, column: &str) -> Result<Option<String>, sqlx::Error> {
+    pub(in crate::store) fn optional_string(
+        &self,
+        column: &str,
+    ) -> Result<Option<String>, sqlx::Error> {
         match self {
             Self::MySql(row) => row.try_get(column),
             Self::Sqlite(row) => row.try_get(column),
@@ -32,31 +38,35 @@ impl Row {
     }
 
     /// A number that is not negative; `None` for NULL.
-    pub(in crate::store) fn optional(&self, column: &str) -> Result<Option<u64>, StoreError> {
-        let number = self.number(column)?;
+    pub(in crate::store) fn optional_unsigned(
+        &self,
+        column: &str,
+    ) -> Result<Option<u64>, StoreError> {
+        let number = self.optional_signed(column)?;
         number
-            .map(|number| u64::try_from(number).map_err(|_| damaged(column, &number)))
+            .map(|number| u64::try_from(number).map_err(|_| damaged_column(column, &number)))
             .transpose()
     }
 
     pub(in crate::store) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
-        self.optional(column)?
-            .ok_or_else(|| damaged(column, &"NULL"))
+        self.optional_unsigned(column)?
+            .ok_or_else(|| damaged_column(column, &"NULL"))
     }
 
     pub(in crate::store) fn string(&self, column: &str) -> Result<String, StoreError> {
-        self.text(column)?.ok_or_else(|| damaged(column, &"NULL"))
+        self.optional_string(column)?
+            .ok_or_else(|| damaged_column(column, &"NULL"))
     }
 
     /// A time in microseconds since the beginning of 1970.
     pub(in crate::store) fn time(&self, column: &str) -> Result<Option<SystemTime>, StoreError> {
         Ok(self
-            .optional(column)?
+            .optional_unsigned(column)?
             .map(|micros| UNIX_EPOCH + Duration::from_micros(micros)))
     }
 
     /// The number of the row.
-    pub(in crate::store) fn serial(&self) -> Result<u64, StoreError> {
+    pub(in crate::store) fn row_id(&self) -> Result<u64, StoreError> {
         self.unsigned("id")
     }
 
@@ -69,7 +79,7 @@ impl Row {
     }
 
     pub(in crate::store) fn id(&self, column: &str) -> Result<Id, StoreError> {
-        Id::new(self.unsigned(column)?).map_err(|error| damaged(column, &error))
+        Id::new(self.unsigned(column)?).map_err(|error| damaged_column(column, &error))
     }
 
     /// The levels in the columns of the stock, and of the available, locked and reserved units.
@@ -82,12 +92,12 @@ impl Row {
             )
         };
         StockLevels::from_figures(stock, available, locked, reserved)
-            .ok_or_else(|| damaged(columns[0], &sum()))
+            .ok_or_else(|| damaged_column(columns[0], &sum()))
     }
 }
 
 /// The error for a value that no version writes.
-pub(in crate::store) fn damaged(column: &str, found: &dyn std::fmt::Display) -> StoreError {
+pub(in crate::store) fn damaged_column(column: &str, found: &dyn std::fmt::Display) -> StoreError {
     StoreError::Damaged {
         reason: format!("{column}: {found}"),
     }

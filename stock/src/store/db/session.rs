@@ -20,51 +20,51 @@ use sqlx::pool::PoolConnection;
 use sqlx::sqlite::Sqlite;
 
 pub(in crate::store) use self::exchange::Response;
-use self::watch::Watch;
-use super::commits::{Commits, EntryId};
+use self::watch::RoundTripWatch;
+use super::commits::{CommitTracker, EntryId};
 use super::mysql::{Connections, WRITE_GATE};
 use super::row::Row;
 use super::statement::{Sql, Statement, micros};
-use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
+use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use super::{literals, sqlite};
 use crate::store::StoreError;
 
 /// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
-const BEGIN: &str = "BEGIN;SAVEPOINT begun";
+const BEGIN_WITH_SAVEPOINT: &str = "BEGIN;SAVEPOINT begun";
 
 /// The database's clock.
-const NOW: Sql = Sql {
+const SELECT_NOW: Sql = Sql {
     mysql: concat!("SELECT ", micros!(mysql, "UTC_TIMESTAMP(6)"), " AS micros"),
     sqlite: concat!("SELECT ", micros!(sqlite, "'now'"), " AS micros"),
 };
 
-/// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error,
-/// as MariaDB does in a Galera cluster. The later statements then belong to a new transaction,
-/// which must not commit.
-const COMMIT: &str = "RELEASE SAVEPOINT begun;COMMIT";
+/// Commits only the transaction that [`BEGIN_WITH_SAVEPOINT`] began. A server can roll one back
+/// without an error, as MariaDB does in a Galera cluster. The later statements then belong to a new
+/// transaction, which must not commit.
+const COMMIT_WITH_SAVEPOINT: &str = "RELEASE SAVEPOINT begun;COMMIT";
 
 /// How long a rollback is awaited. Then the connection is closed, which has the same effect.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-enum Driver {
+enum PooledConnection {
     MySql(PoolConnection<MySql>, Connections),
     Sqlite(PoolConnection<Sqlite>),
 }
 
 /// A connection of a pool. It is closed when it is dropped, unless it was given
-/// [`back`](Self::back).
+/// [`return_to_pool`](Self::return_to_pool).
 #[derive(Debug)]
 pub(in crate::store) struct Session {
-    driver: Driver,
+    driver: PooledConnection,
     is_transaction: bool,
     /// Whether the transaction fails on a read-only server.
     needs_writable_server: bool,
     /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first
     /// one.
-    is_used: bool,
+    has_sent_statement: bool,
     is_reusable: bool,
-    commits: Commits,
+    commits: CommitTracker,
     /// A log entry that the transaction writes.
     entry: Option<EntryId>,
 }
@@ -73,21 +73,21 @@ impl Session {
     pub(super) fn mysql(
         connection: PoolConnection<MySql>,
         server: Connections,
-        commits: Commits,
+        commits: CommitTracker,
     ) -> Self {
-        Self::new(Driver::MySql(connection, server), commits)
+        Self::new(PooledConnection::MySql(connection, server), commits)
     }
 
-    pub(super) fn sqlite(connection: PoolConnection<Sqlite>, commits: Commits) -> Self {
-        Self::new(Driver::Sqlite(connection), commits)
+    pub(super) fn sqlite(connection: PoolConnection<Sqlite>, commits: CommitTracker) -> Self {
+        Self::new(PooledConnection::Sqlite(connection), commits)
     }
 
-    fn new(driver: Driver, commits: Commits) -> Self {
+    fn new(driver: PooledConnection, commits: CommitTracker) -> Self {
         Self {
             driver,
             is_transaction: false,
             needs_writable_server: true,
-            is_used: false,
+            has_sent_statement: false,
             is_reusable: false,
             commits,
             entry: None,
@@ -101,15 +101,19 @@ impl Session {
     /// statements.
     pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
         self.is_transaction = true;
-        if let Driver::Sqlite(connection) = &mut self.driver {
-            within(DATABASE_TIMEOUT, connection.execute(sqlite::BEGIN)).await?;
+        if let PooledConnection::Sqlite(connection) = &mut self.driver {
+            with_timeout(
+                DATABASE_TIMEOUT,
+                connection.execute(sqlite::BEGIN_IMMEDIATE),
+            )
+            .await?;
         }
         Ok(self)
     }
 
     /// For a transaction that locks rows only to read them, which an administrator may do on a
     /// read-only server.
-    pub(in crate::store) fn only_reading(mut self) -> Self {
+    pub(in crate::store) fn allow_read_only_server(mut self) -> Self {
         self.needs_writable_server = false;
         self
     }
@@ -127,21 +131,21 @@ impl Session {
             return Ok(Vec::new());
         }
         let watch = self.watch();
-        let responses = watch.over(self.send_with_retry(statements)).await;
-        responses.inspect_err(|error| self.note(error))
+        let responses = watch.await_response(self.send_with_retry(statements)).await;
+        responses.inspect_err(|error| self.note_error(error))
     }
 
     async fn send_with_retry(
         &mut self,
         statements: &[Statement<'_>],
     ) -> Result<Vec<Response>, StoreError> {
-        let is_first = !std::mem::replace(&mut self.is_used, true);
+        let is_first = !std::mem::replace(&mut self.has_sent_statement, true);
         let mut responses = self.send(statements, is_first).await;
-        if let Driver::MySql(connection, server) = &mut self.driver
+        if let PooledConnection::MySql(connection, server) = &mut self.driver
             && is_first
             && responses.as_ref().is_err_and(StoreError::is_disconnect)
         {
-            **connection = Box::pin(server.replacement()).await?;
+            **connection = Box::pin(server.open_replacement()).await?;
             responses = self.send(statements, is_first).await;
         }
         responses
@@ -153,26 +157,32 @@ impl Session {
         is_first: bool,
     ) -> Result<Vec<Response>, StoreError> {
         match &mut self.driver {
-            Driver::MySql(connection, _) if self.is_transaction => {
+            PooledConnection::MySql(connection, _) if self.is_transaction => {
                 let prelude = is_first.then(|| {
                     if self.needs_writable_server {
-                        format!("{BEGIN};{WRITE_GATE}")
+                        format!("{BEGIN_WITH_SAVEPOINT};{WRITE_GATE}")
                     } else {
-                        BEGIN.to_owned()
+                        BEGIN_WITH_SAVEPOINT.to_owned()
                     }
                 });
-                exchange::as_text(connection, prelude.as_deref(), statements, None).await
+                exchange::send_inlined(connection, prelude.as_deref(), statements, None).await
             }
-            Driver::MySql(connection, _) if !statements.iter().all(Statement::is_select) => {
+            PooledConnection::MySql(connection, _)
+                if !statements.iter().all(Statement::is_select) =>
+            {
                 write_and_commit(connection, statements).await
             }
-            Driver::MySql(connection, _) => exchange::on_mysql(connection, statements).await,
-            Driver::Sqlite(connection) => exchange::on_sqlite(connection, statements).await,
+            PooledConnection::MySql(connection, _) => {
+                exchange::send_prepared_mysql(connection, statements).await
+            }
+            PooledConnection::Sqlite(connection) => {
+                exchange::send_prepared_sqlite(connection, statements).await
+            }
         }
     }
 
     /// All rows that a statement finds.
-    pub(in crate::store) async fn all(
+    pub(in crate::store) async fn fetch_all(
         &mut self,
         statement: Statement<'_>,
     ) -> Result<Vec<Row>, StoreError> {
@@ -180,11 +190,11 @@ impl Session {
     }
 
     /// The row of a statement that always finds one.
-    pub(in crate::store) async fn one(
+    pub(in crate::store) async fn fetch_one(
         &mut self,
         statement: Statement<'_>,
     ) -> Result<Row, StoreError> {
-        let row = self.all(statement).await?.pop();
+        let row = self.fetch_all(statement).await?.pop();
         Ok(row.ok_or(sqlx::Error::RowNotFound)?)
     }
 
@@ -203,7 +213,7 @@ impl Session {
 
     /// The current time on the database's clock.
     pub(in crate::store) async fn now(&mut self) -> Result<SystemTime, StoreError> {
-        let row = self.one(Statement::new(&NOW, [])).await?;
+        let row = self.fetch_one(Statement::new(&SELECT_NOW, [])).await?;
         Ok(UNIX_EPOCH + Duration::from_micros(row.unsigned("micros")?))
     }
 
@@ -211,41 +221,44 @@ impl Session {
     /// no input of a user.
     ///
     /// NOTE: a text that writes must begin with [`WRITE_GATE`].
-    pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
-        self.is_used = true;
+    pub(in crate::store) async fn fetch_raw(
+        &mut self,
+        text: String,
+    ) -> Result<Vec<Row>, StoreError> {
+        self.has_sent_statement = true;
         let text = sqlx::AssertSqlSafe(text);
         let watch = self.watch();
         let found = async {
             Ok(match &mut self.driver {
-                Driver::MySql(connection, _) => {
-                    let rows = within(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
+                PooledConnection::MySql(connection, _) => {
+                    let rows = with_timeout(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
                     rows.into_iter().map(Row::MySql).collect()
                 }
-                Driver::Sqlite(connection) => {
-                    let rows = within(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
+                PooledConnection::Sqlite(connection) => {
+                    let rows = with_timeout(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
                     rows.into_iter().map(Row::Sqlite).collect()
                 }
             })
         };
-        let found = watch.over(found).await;
-        found.inspect_err(|error| self.note(error))
+        let found = watch.await_response(found).await;
+        found.inspect_err(|error| self.note_error(error))
     }
 
     /// All rows that a statement finds on MySQL or MariaDB, also uncommitted rows. Only outside of
     /// a transaction.
-    pub(in crate::store) async fn all_uncommitted(
+    pub(in crate::store) async fn fetch_uncommitted(
         &mut self,
         statement: &Statement<'_>,
     ) -> Result<Vec<Row>, StoreError> {
         // Lower the isolation level without restoring it, because it applies only to the next
         // statement.
         let level = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
-        self.text(format!("{level};{}", literals::filled(statement)))
+        self.fetch_raw(format!("{level};{}", literals::inline_values(statement)))
             .await
     }
 
     /// Names a log entry of this transaction, by which its commit can be found on another host.
-    pub(in crate::store) fn identify_by(&mut self, entry: EntryId) {
+    pub(in crate::store) fn identify_commit_by(&mut self, entry: EntryId) {
         self.entry = Some(entry);
     }
 
@@ -260,54 +273,56 @@ impl Session {
         mut self,
         statements: &[Statement<'_>],
     ) -> Result<(), StoreError> {
-        let text = if matches!(self.driver, Driver::MySql(..)) {
-            let texts = statements.iter().map(literals::filled);
-            Vec::from_iter(texts.chain([WRITE_GATE, COMMIT].map(str::to_owned))).join(";")
+        let text = if matches!(self.driver, PooledConnection::MySql(..)) {
+            let texts = statements.iter().map(literals::inline_values);
+            Vec::from_iter(texts.chain([WRITE_GATE, COMMIT_WITH_SAVEPOINT].map(str::to_owned)))
+                .join(";")
         } else {
             self.run(statements).await?;
             "COMMIT".to_owned()
         };
         let commits = self.commits.clone();
         let entry = self.entry.take();
-        self.end(text, DATABASE_TIMEOUT).await?;
+        self.end_transaction(text, DATABASE_TIMEOUT).await?;
         if let Some(entry) = entry {
-            commits.note(entry);
+            commits.note_commit(entry);
         }
         Ok(())
     }
 
     /// Undoes the transaction that [`begin`](Self::begin) began.
     pub(in crate::store) async fn rollback(self) -> Result<(), StoreError> {
-        self.end("ROLLBACK".to_owned(), ROLLBACK_TIMEOUT).await
+        self.end_transaction("ROLLBACK".to_owned(), ROLLBACK_TIMEOUT)
+            .await
     }
 
-    async fn end(mut self, text: String, limit: Duration) -> Result<(), StoreError> {
+    async fn end_transaction(mut self, text: String, limit: Duration) -> Result<(), StoreError> {
         let text = sqlx::AssertSqlSafe(text);
         let watch = self.watch();
         let ended = async {
             match &mut self.driver {
                 // Send nothing if the transaction has run no statement, because the server does not
                 // know of it yet.
-                Driver::MySql(..) if !self.is_used => {}
-                Driver::MySql(connection, _) => {
-                    within(limit, connection.execute(text)).await?;
+                PooledConnection::MySql(..) if !self.has_sent_statement => {}
+                PooledConnection::MySql(connection, _) => {
+                    with_timeout(limit, connection.execute(text)).await?;
                 }
-                Driver::Sqlite(connection) => {
-                    within(limit, connection.execute(text)).await?;
+                PooledConnection::Sqlite(connection) => {
+                    with_timeout(limit, connection.execute(text)).await?;
                 }
             }
             Ok(())
         };
-        let ended = watch.over(ended).await;
-        ended.inspect_err(|error| self.note(error))?;
-        self.back();
+        let ended = watch.await_response(ended).await;
+        ended.inspect_err(|error| self.note_error(error))?;
+        self.return_to_pool();
         Ok(())
     }
 
     /// Gives the connection back to its pool. No transaction is open, and no statement under way.
-    pub(in crate::store) fn back(mut self) {
+    pub(in crate::store) fn return_to_pool(mut self) {
         self.is_reusable = true;
-        if let Driver::MySql(connection, _) = &mut self.driver {
+        if let PooledConnection::MySql(connection, _) = &mut self.driver {
             // sqlx pings a connection when it goes back to the pool, and that ping has no timeout.
             // Add one, because a connection that does not respond would otherwise occupy its place
             // in the pool forever.
@@ -318,22 +333,22 @@ impl Session {
         }
     }
 
-    fn watch(&self) -> Watch<impl Future<Output = StoreError> + use<>> {
+    fn watch(&self) -> RoundTripWatch<impl Future<Output = StoreError> + use<>> {
         match &self.driver {
-            Driver::MySql(_, server) => Watch {
+            PooledConnection::MySql(_, server) => RoundTripWatch {
                 abandoned: Some(server.abandoned()),
                 commits: self.is_transaction.then(|| self.commits.clone()),
             },
-            Driver::Sqlite(_) => Watch {
+            PooledConnection::Sqlite(_) => RoundTripWatch {
                 abandoned: None,
                 commits: None,
             },
         }
     }
 
-    fn note(&self, error: &StoreError) {
-        if let Driver::MySql(_, server) = &self.driver {
-            server.rejections.note(error);
+    fn note_error(&self, error: &StoreError) {
+        if let PooledConnection::MySql(_, server) = &self.driver {
+            server.last_rejection.note(error);
         }
         if self.is_transaction && matches!(error, StoreError::Full(_)) {
             self.commits.note_full();
@@ -347,12 +362,13 @@ async fn write_and_commit(
     connection: &mut MySqlConnection,
     statements: &[Statement<'_>],
 ) -> Result<Vec<Response>, StoreError> {
-    let begin = format!("{BEGIN};{WRITE_GATE}");
-    let commit = format!("{WRITE_GATE};{COMMIT}");
-    let responses = exchange::as_text(connection, Some(&begin), statements, Some(commit)).await;
+    let begin = format!("{BEGIN_WITH_SAVEPOINT};{WRITE_GATE}");
+    let commit = format!("{WRITE_GATE};{COMMIT_WITH_SAVEPOINT}");
+    let responses =
+        exchange::send_inlined(connection, Some(&begin), statements, Some(commit)).await;
     // The caller may keep using a connection that still responds.
     if !matches!(responses, Ok(_) | Err(StoreError::Unavailable(_))) {
-        within(ROLLBACK_TIMEOUT, connection.execute("ROLLBACK")).await?;
+        with_timeout(ROLLBACK_TIMEOUT, connection.execute("ROLLBACK")).await?;
     }
     responses
 }
@@ -361,8 +377,8 @@ impl Drop for Session {
     fn drop(&mut self) {
         if !self.is_reusable {
             match &mut self.driver {
-                Driver::MySql(connection, _) => connection.close_on_drop(),
-                Driver::Sqlite(connection) => connection.close_on_drop(),
+                PooledConnection::MySql(connection, _) => connection.close_on_drop(),
+                PooledConnection::Sqlite(connection) => connection.close_on_drop(),
             }
         }
     }

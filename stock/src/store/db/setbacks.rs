@@ -8,19 +8,19 @@ use tokio::sync::watch;
 /// Notifies subscribers when the database may have lost commits. All clones notify the same
 /// subscribers.
 #[derive(Debug, Clone, Default)]
-pub(in crate::store) struct Setbacks {
-    reports: watch::Sender<()>,
+pub(in crate::store) struct DataLossSignal {
+    sender: watch::Sender<()>,
     /// The server of the latest connection.
     server: Arc<Mutex<Option<String>>>,
 }
 
-impl Setbacks {
+impl DataLossSignal {
     pub(in crate::store) fn report(&self) {
-        self.reports.send_replace(());
+        self.sender.send_replace(());
     }
 
     pub(in crate::store) fn subscribe(&self) -> watch::Receiver<()> {
-        self.reports.subscribe()
+        self.sender.subscribe()
     }
 
     /// Reports a connection to another server than the previous one. That server may lack the

@@ -15,7 +15,7 @@ pub(in crate::store) use self::migrate::migrate;
 
 /// Takes SQLite's write lock at once. A transaction that reads first and writes later fails if
 /// another one wrote in between.
-pub(super) const BEGIN: &str = "BEGIN IMMEDIATE";
+pub(super) const BEGIN_IMMEDIATE: &str = "BEGIN IMMEDIATE";
 
 /// How long a writer of another process is awaited.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a free connection is awaited.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 
-const READERS: u32 = 4;
+const MAX_READ_CONNECTIONS: u32 = 4;
 
 /// Opens a file, or makes it. Returns the connection for writes and those for reads.
 ///
@@ -45,10 +45,10 @@ pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], S
         None => options,
     };
     // Open the writer before the readers, because it creates the file and turns WAL on.
-    let writer = writer(&options).await?;
+    let writer = open_writer(&options).await?;
     let readers = SqlitePoolOptions::new()
         .acquire_timeout(ACQUIRE_TIMEOUT)
-        .max_connections(READERS);
+        .max_connections(MAX_READ_CONNECTIONS);
     Ok([writer, readers.connect_lazy_with(options)])
 }
 
@@ -64,7 +64,7 @@ pub(in crate::store) async fn open_read_only(url: &SqliteUrl) -> Result<SqlitePo
 
 /// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL
 /// on. So if several processes open a new file at once, all but one try again.
-async fn writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
+async fn open_writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
     let until = Instant::now() + BUSY_TIMEOUT;
     loop {
         let pool = SqlitePoolOptions::new()
@@ -78,7 +78,7 @@ async fn writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError
             Err(StoreError::Conflict(_)) if Instant::now() < until => {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
-            outcome => return outcome,
+            result => return result,
         }
     }
 }

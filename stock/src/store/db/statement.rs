@@ -53,8 +53,8 @@ macro_rules! unhex {
 
 pub(in crate::store) use {micros, unhex};
 
-/// A text in a set of [rows](Statement::rows), written as hexadecimal digits. The statement reads
-/// it with [`unhex`].
+/// A text in a set of [rows](Statement::bind_rows), written as hexadecimal digits. The statement
+/// reads it with [`unhex`].
 #[derive(Debug, Clone, Copy)]
 pub(in crate::store) struct Hex<'a>(pub(in crate::store) &'a str);
 
@@ -74,7 +74,7 @@ pub(in crate::store) struct Sql {
 
 impl Sql {
     /// A text that all databases understand.
-    pub(in crate::store) const fn same(text: &'static str) -> Self {
+    pub(in crate::store) const fn portable(text: &'static str) -> Self {
         Self {
             mysql: text,
             sqlite: text,
@@ -134,7 +134,7 @@ pub(in crate::store) struct Statement<'a> {
 
 impl<'a> Statement<'a> {
     /// A statement with its first values. The others follow with [`bind`](Self::bind) and
-    /// [`rows`](Self::rows).
+    /// [`bind_rows`](Self::bind_rows).
     pub(in crate::store) fn new(
         sql: &'static Sql,
         values: impl IntoIterator<Item = Value<'a>>,
@@ -166,7 +166,7 @@ impl<'a> Statement<'a> {
 
     /// Any number of rows as one value: a JSON array of arrays, which the database unpacks. A
     /// user's text must be a [`Hex`].
-    pub(in crate::store) fn rows<R: Serialize>(
+    pub(in crate::store) fn bind_rows<R: Serialize>(
         mut self,
         rows: impl IntoIterator<Item = R>,
     ) -> Self {
@@ -181,7 +181,7 @@ impl<'a> Statement<'a> {
 
 /// Sorts the keys for a statement, and removes duplicates. A join would find a row once for each of
 /// them.
-pub(in crate::store) fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+pub(in crate::store) fn sorted_distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut items: Vec<_> = items.collect();
     items.sort_unstable();
     items.dedup();
@@ -194,9 +194,9 @@ mod tests {
 
     #[test]
     fn rows_are_bound_to_a_statement_as_one_json_array() {
-        const SQL: Sql = Sql::same("?");
+        const SQL: Sql = Sql::portable("?");
         let row = (7, Hex(r#"a"\ü"#), None::<u64>);
-        let statement = Statement::new(&SQL, []).rows([&row, &row]);
+        let statement = Statement::new(&SQL, []).bind_rows([&row, &row]);
         let Value::Text(Some(json)) = &statement.values[0] else {
             panic!("{statement:?}")
         };

@@ -9,7 +9,7 @@ pub(super) use crate::timing::DATABASE_TIMEOUT;
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The response, if it comes within `limit`. Otherwise an error like that of a broken connection.
-pub(super) async fn within<T>(
+pub(super) async fn with_timeout<T>(
     limit: Duration,
     response: impl Future<Output = Result<T, sqlx::Error>>,
 ) -> Result<T, sqlx::Error> {

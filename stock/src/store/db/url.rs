@@ -13,7 +13,7 @@ pub const ALLOWED: &str =
     "mysql://user:password@host:port/database, mariadb://… or sqlite:path/to/file";
 
 /// Advice for a user or a password with characters that separate the parts of a URL.
-const ENCODE: &str = "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
+const PERCENT_ENCODING_ADVICE: &str = "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
 
 /// The parameters that the MySQL driver knows. It ignores all others, for example
 /// `ssl_mode=REQUIRED`.
@@ -38,8 +38,10 @@ impl FromStr for DatabaseUrl {
             reason,
         };
         match text.split_once(':') {
-            Some(("mysql" | "mariadb", _)) => mysql(text).map(Self::MySql).map_err(invalid),
-            Some(("sqlite", rest)) => sqlite(rest).map(Self::Sqlite).map_err(invalid),
+            Some(("mysql" | "mariadb", _)) => {
+                parse_mysql_url(text).map(Self::MySql).map_err(invalid)
+            }
+            Some(("sqlite", rest)) => parse_sqlite_url(rest).map(Self::Sqlite).map_err(invalid),
             Some((scheme, _)) if !scheme.contains(['/', '@']) => {
                 Err(invalid(format!("the scheme `{scheme}` is not supported")))
             }
@@ -102,7 +104,7 @@ impl MySqlUrl {
 }
 
 /// Names a host in logs and metrics.
-pub(in crate::store) fn address(options: &MySqlConnectOptions) -> String {
+pub(in crate::store) fn host_label(options: &MySqlConnectOptions) -> String {
     match options.get_socket() {
         Some(socket) => socket.display().to_string(),
         None => format!("{}:{}", options.get_host(), options.get_port()),
@@ -174,7 +176,7 @@ pub fn mask(text: &str) -> String {
         let after_host =
             after_host.filter(|_| !place.starts_with("sqlite:") && !place.ends_with(']'));
         return match after_host {
-            Some((host, port)) if !is_end_of_hosts(port) => {
+            Some((host, port)) if !is_port_and_hosts(port) => {
                 format!("{scheme}{host}:***")
             }
             _ => format!("{scheme}{place}"),
@@ -194,17 +196,21 @@ pub fn mask(text: &str) -> String {
 
 /// Whether the text after the first colon is a port, and perhaps more hosts. Otherwise it may be a
 /// password.
-fn is_end_of_hosts(text: &str) -> bool {
+fn is_port_and_hosts(text: &str) -> bool {
     let hosts = text.split('/').next().unwrap_or_default();
     let Some((port, others)) = hosts.split_once(',') else {
         return is_port(hosts);
     };
     let has_database = text.contains('/');
-    is_port(port) && has_database && others.split(',').all(|host| host_and_port(host).is_ok())
+    is_port(port)
+        && has_database
+        && others
+            .split(',')
+            .all(|host| parse_host_and_port(host).is_ok())
 }
 
 /// Parses one host of a list.
-fn host_and_port(text: &str) -> Result<(String, u16), String> {
+fn parse_host_and_port(text: &str) -> Result<(String, u16), String> {
     let wrong = || "each host in a list must be NAME or NAME:PORT, separated by commas".to_owned();
     let url = Url::parse(&format!("mysql://{text}")).map_err(|_| wrong())?;
     let host = url.host_str().filter(|host| !host.is_empty());
@@ -218,7 +224,7 @@ fn is_port(text: &str) -> bool {
     text.len() <= 5 && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn mysql(text: &str) -> Result<MySqlUrl, String> {
+fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     // Check for unescaped characters in the password first. The URL parser would take a part of
     // such a password for the host, and show it in its error.
     let (scheme, rest) = text.split_once("://").ok_or("`://` is missing")?;
@@ -229,16 +235,17 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
         || path.trim_matches('/').contains('/')
         || (rest.contains('@') && !server.contains('@'))
     {
-        return Err(ENCODE.into());
+        return Err(PERCENT_ENCODING_ADVICE.into());
     }
     let (login, hosts) = server.split_at(server.rfind('@').map_or(0, |at| at + 1));
     let first_host = hosts.split(',').next().unwrap_or_default();
     let with_first_host = format!("{scheme}://{login}{first_host}{rest}");
-    let url = Url::parse(&with_first_host).map_err(|error| format!("{error}; {ENCODE}"))?;
-    let other_hosts = hosts.split(',').skip(1).map(host_and_port);
+    let url = Url::parse(&with_first_host)
+        .map_err(|error| format!("{error}; {PERCENT_ENCODING_ADVICE}"))?;
+    let other_hosts = hosts.split(',').skip(1).map(parse_host_and_port);
     let other_hosts: Vec<_> = other_hosts.collect::<Result<_, _>>()?;
     if !other_hosts.is_empty() {
-        host_and_port(first_host)?;
+        parse_host_and_port(first_host)?;
         if url.query_pairs().any(|(name, _)| name == "socket") {
             return Err("it has both a socket and several hosts".into());
         }
@@ -267,7 +274,7 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
     })
 }
 
-fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
+fn parse_sqlite_url(rest: &str) -> Result<SqliteUrl, String> {
     // Reject control characters. They would become part of the file's name, so SQLite would create
     // a second, empty database.
     match rest.chars().find(|character| character.is_control()) {

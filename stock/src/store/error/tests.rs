@@ -2,16 +2,16 @@
 
 use super::*;
 
-fn sorted(sort: Sort) -> StoreError {
+fn sorted(sort: ErrorConstructor) -> StoreError {
     sort(Arc::new(Driver::WorkerCrashed))
 }
 
 fn mysql(number: u16, message: &str) -> Code {
-    sorted(sort_mysql(number, message)).code()
+    sorted(classify_mysql(number, message)).code()
 }
 
 fn sqlite(code: u32, message: &str) -> Code {
-    sorted(sort_sqlite(code, message)).code()
+    sorted(classify_sqlite(code, message)).code()
 }
 
 /// Each of these responses means "try again" or "not now", so the client gets a 503 with
@@ -196,7 +196,7 @@ fn permanent_and_duplicate_key_mysql_errors_map_to_their_error_codes() {
     }
     let duplicate = "Duplicate entry 'a-0' for key 'product_stock_logs.product_stock_logs_request'";
     assert!(matches!(
-        sorted(sort_mysql(1062, duplicate)),
+        sorted(classify_mysql(1062, duplicate)),
         StoreError::DuplicateRequest(_)
     ));
 }
@@ -221,7 +221,7 @@ fn sqlite_errors_map_to_their_store_error_codes() {
     let duplicate =
         "UNIQUE constraint failed: product_stock_logs.request_id, product_stock_logs.position";
     assert!(matches!(
-        sorted(sort_sqlite(2067, duplicate)),
+        sorted(classify_sqlite(2067, duplicate)),
         StoreError::DuplicateRequest(_)
     ));
 }

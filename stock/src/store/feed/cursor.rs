@@ -22,11 +22,11 @@ impl ChangeCursor {
     /// Reads a cursor. `None` if the service cannot have made this text.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(',');
-        let newest = number(parts.next()?)?;
+        let newest = parse_number(parts.next()?)?;
         let mut gaps: Vec<Range<u64>> = Vec::new();
         for part in parts {
             let (first, last) = part.split_once('-')?;
-            let gap = number(first)?..number(last)? + 1;
+            let gap = parse_number(first)?..parse_number(last)? + 1;
             let previous_end = gaps.last().map_or(0, |previous| previous.end);
             let is_in_order = previous_end < gap.start && !gap.is_empty() && gap.end <= newest;
             if !is_in_order || gaps.len() == MAX_GAPS_IN_TEXT {
@@ -34,21 +34,21 @@ impl ChangeCursor {
             }
             gaps.push(gap);
         }
-        Some(Self::all(newest).without(&Self::of_ranges(gaps)))
+        Some(Self::all(newest).without(&Self::from_ranges(gaps)))
     }
 
     /// All numbers up to this one.
     pub(super) fn all(newest: u64) -> Self {
-        Self::of_ranges(std::iter::once(1..newest + 1))
+        Self::from_ranges(std::iter::once(1..newest + 1))
     }
 
     /// These numbers, which must be sorted.
-    pub(super) fn of(numbers: &[u64]) -> Self {
-        Self::of_ranges(numbers.iter().map(|&number| number..number + 1))
+    pub(super) fn from_numbers(numbers: &[u64]) -> Self {
+        Self::from_ranges(numbers.iter().map(|&number| number..number + 1))
     }
 
     /// The numbers of these ranges, which must be sorted by their start.
-    pub(super) fn of_ranges(sorted: impl IntoIterator<Item = Range<u64>>) -> Self {
+    pub(super) fn from_ranges(sorted: impl IntoIterator<Item = Range<u64>>) -> Self {
         let mut ranges: Vec<Range<u64>> = Vec::new();
         for range in sorted.into_iter().filter(|range| !range.is_empty()) {
             match ranges.last_mut() {
@@ -91,7 +91,7 @@ impl ChangeCursor {
     pub(super) fn union(&self, other: &Self) -> Self {
         let mut ranges = [&self.ranges[..], &other.ranges].concat();
         ranges.sort_by_key(|range| range.start);
-        Self::of_ranges(ranges)
+        Self::from_ranges(ranges)
     }
 
     /// The numbers that the other one does not have.
@@ -107,13 +107,13 @@ impl ChangeCursor {
             }
             left.push(start..range.end);
         }
-        Self::of_ranges(left)
+        Self::from_ranges(left)
     }
 
     /// The numbers up to this one.
     pub(super) fn up_to(&self, last: u64) -> Self {
         let ranges = self.ranges.iter();
-        Self::of_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))
+        Self::from_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))
     }
 }
 
@@ -127,7 +127,7 @@ impl fmt::Display for ChangeCursor {
     }
 }
 
-fn number(digits: &str) -> Option<u64> {
+fn parse_number(digits: &str) -> Option<u64> {
     let number = digits.parse().ok()?;
     (number <= MAX_INTEGER && !digits.starts_with('+')).then_some(number)
 }
@@ -139,7 +139,7 @@ mod tests {
     /// The numbers from 1 to 6 whose bits are set.
     fn of_bits(bits: u64) -> ChangeCursor {
         let numbers: Vec<_> = (1..=6).filter(|n| bits & (1 << (n - 1)) != 0).collect();
-        ChangeCursor::of(&numbers)
+        ChangeCursor::from_numbers(&numbers)
     }
 
     #[test]
@@ -161,7 +161,10 @@ mod tests {
 
     #[test]
     fn a_feed_cursor_is_formatted_as_the_newest_id_and_the_gaps() {
-        assert_eq!(ChangeCursor::of(&[]).to_string(), "0");
-        assert_eq!(ChangeCursor::of(&[3, 4, 6]).to_string(), "6,1-2,5-5");
+        assert_eq!(ChangeCursor::from_numbers(&[]).to_string(), "0");
+        assert_eq!(
+            ChangeCursor::from_numbers(&[3, 4, 6]).to_string(),
+            "6,1-2,5-5"
+        );
     }
 }

@@ -11,7 +11,7 @@
 //!    taken, or never will be.
 //! 2. Every `INSERT` into the log that was running then has ended (`writers`). So each number of a
 //!    transaction that can still commit has its row.
-//! 3. After that, a read with `READ UNCOMMITTED` finds no row in the gap.
+//! 3. After that, a read with `SELECT_HEAD UNCOMMITTED` finds no row in the gap.
 //!
 //! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes behind them
 //! wait.
@@ -23,7 +23,7 @@
 //! Each instance moves the head once a second, so a first cursor needs to read only a second's
 //! entries. While consumers wait, the instance moves it more often, once for all of them.
 
-use super::stored::{MAX_GAPS, numbers_in};
+use super::stored::{MAX_GAPS, parse_number_set};
 use super::{ChangeCursor, Head, pruned, writers};
 use crate::failpoint::planted;
 use crate::store::StoreError;
@@ -32,7 +32,7 @@ use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
 /// How many numbers are read at once.
-const PAGE: usize = 2_000;
+const NUMBERS_PER_QUERY: usize = 2_000;
 
 /// If the head is further behind, it passes over entries that are older than a minute without
 /// reading them.
@@ -40,25 +40,25 @@ const MAX_BACKLOG: u64 = 100_000;
 
 /// How often the head is stored before a conflict is reported. Nodes of a cluster reject one of two
 /// simultaneous writes.
-const ATTEMPTS: u32 = 3;
+const MAX_STORE_ATTEMPTS: u32 = 3;
 
-const READ: Sql = Sql::same(
+const SELECT_HEAD: Sql = Sql::portable(
     "SELECT COALESCE((SELECT numbers FROM stock_feed WHERE name = 'head'), '0') AS head,
         COALESCE((SELECT numbers FROM stock_feed WHERE name = 'pruned'), '0') AS pruned,
         COALESCE((SELECT MAX(id) FROM product_stock_logs), 0) AS newest",
 );
 
 /// Always changes the row, so that the server has something to write to disk.
-const STORE: Sql = Sql::same(
+const UPSERT_HEAD: Sql = Sql::portable(
     "INSERT INTO stock_feed (name, numbers) VALUES ('head', ?)
     ON DUPLICATE KEY UPDATE numbers = ?, revision = revision + 1",
 );
 
 /// Reads the stored head.
 pub(super) async fn read(session: &mut Session) -> Result<Head, StoreError> {
-    let row = session.one(Statement::new(&READ, [])).await?;
-    let pruned = numbers_in(&row, "pruned")?;
-    let decided = numbers_in(&row, "head")?.union(&pruned);
+    let row = session.fetch_one(Statement::new(&SELECT_HEAD, [])).await?;
+    let pruned = parse_number_set(&row, "pruned")?;
+    let decided = parse_number_set(&row, "head")?.union(&pruned);
     Ok(Head {
         newest: row.unsigned("newest")?.max(decided.newest()),
         decided,
@@ -73,36 +73,36 @@ pub(super) async fn advance(
     earlier: &Head,
 ) -> Result<Head, StoreError> {
     let newest = stored.newest;
-    let decided = decide(session, stored.decided, newest).await?;
+    let decided = add_decided_numbers(session, stored.decided, newest).await?;
     if decided != earlier.decided {
-        store(session, &decided).await?;
+        store_head(session, &decided).await?;
     }
     Ok(Head {
-        pruned: pruned::numbers(session, &decided).await?,
+        pruned: pruned::read_pruned_numbers(session, &decided).await?,
         decided,
         newest,
     })
 }
 
 /// Adds the numbers up to `newest` that have a committed entry, and those that will never have one.
-async fn decide(
+async fn add_decided_numbers(
     session: &mut Session,
     mut head: ChangeCursor,
     newest: u64,
 ) -> Result<ChangeCursor, StoreError> {
     if newest - head.newest() > MAX_BACKLOG {
-        let old = writers::minute_old(session, head.newest() + 1, newest).await?;
+        let old = writers::find_minute_old_entry(session, head.newest() + 1, newest).await?;
         head = ChangeCursor::all(old).without(&head.gaps()).union(&head);
     }
     let mut written = None;
     loop {
-        let found = committed(session, &ChangeCursor::all(newest).without(&head)).await?;
-        let seen = head.union(&ChangeCursor::of(&found));
-        let next = seen.union(&unused(session, seen.gaps(), newest, &mut written).await?);
+        let found = find_committed(session, &ChangeCursor::all(newest).without(&head)).await?;
+        let seen = head.union(&ChangeCursor::from_numbers(&found));
+        let next = seen.union(&find_unused_gaps(session, seen.gaps(), newest, &mut written).await?);
         if next.gaps().ranges().len() > MAX_GAPS {
-            return Ok(with_few_gaps(head, &next));
+            return Ok(advance_within_gap_limit(head, &next));
         }
-        if found.len() < PAGE {
+        if found.len() < NUMBERS_PER_QUERY {
             return Ok(next);
         }
         head = next;
@@ -111,7 +111,7 @@ async fn decide(
 
 /// Returns the gaps that no transaction will fill. `written` remembers up to which number all
 /// statements have ended.
-async fn unused(
+async fn find_unused_gaps(
     session: &mut Session,
     gaps: ChangeCursor,
     newest: u64,
@@ -126,17 +126,17 @@ async fn unused(
         // A gap is a range of log ids without a committed row. Most gaps belong to open
         // transactions that have already inserted their rows, so rule those out first. If no gap
         // remains, return at once, without waiting for running inserts to end.
-        let empty = without_rows(session, &gaps).await?;
+        let empty = gaps_without_rows(session, &gaps).await?;
         let Some(first) = empty.ranges().first() else {
             return Ok(empty);
         };
         *written.insert(writers::written_up_to(session, first.end, newest).await?)
     };
-    without_rows(session, &gaps.up_to(written)).await
+    gaps_without_rows(session, &gaps.up_to(written)).await
 }
 
 /// Moves the head towards `next` as far as [`MAX_GAPS`] allows.
-fn with_few_gaps(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
+fn advance_within_gap_limit(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
     let gaps = next.gaps();
     let ends = gaps.ranges().iter().take(MAX_GAPS + 1).rev();
     ends.map(|gap| head.union(&next.up_to(gap.start - 1)))
@@ -148,16 +148,24 @@ fn with_few_gaps(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
 ///
 /// NOTE: this must be one statement. Then an entry is never found without the earlier ones of its
 /// record.
-async fn committed(session: &mut Session, among: &ChangeCursor) -> Result<Vec<u64>, StoreError> {
+async fn find_committed(
+    session: &mut Session,
+    among: &ChangeCursor,
+) -> Result<Vec<u64>, StoreError> {
     if among.is_empty() {
         return Ok(Vec::new());
     }
-    let text = format!("{} LIMIT {PAGE}", select(among));
-    session.text(text).await?.iter().map(Row::serial).collect()
+    let text = format!("{} LIMIT {NUMBERS_PER_QUERY}", select_ids_sql(among));
+    session
+        .fetch_raw(text)
+        .await?
+        .iter()
+        .map(Row::row_id)
+        .collect()
 }
 
 /// Returns the gaps in which the log has no row, not even one of an open transaction.
-async fn without_rows(
+async fn gaps_without_rows(
     session: &mut Session,
     gaps: &ChangeCursor,
 ) -> Result<ChangeCursor, StoreError> {
@@ -168,20 +176,20 @@ async fn without_rows(
     // statement.
     let text = format!(
         "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED; {}",
-        select(gaps)
+        select_ids_sql(gaps)
     );
-    let found = session.text(text).await?;
-    let found: Vec<_> = found.iter().map(Row::serial).collect::<Result<_, _>>()?;
+    let found = session.fetch_raw(text).await?;
+    let found: Vec<_> = found.iter().map(Row::row_id).collect::<Result<_, _>>()?;
     let below = |end: u64| found.partition_point(|number| *number < end);
     let gaps = gaps.ranges().iter().cloned();
-    Ok(ChangeCursor::of_ranges(
+    Ok(ChangeCursor::from_ranges(
         gaps.filter(|gap| below(gap.start) == below(gap.end)),
     ))
 }
 
 /// A statement that finds these numbers in the log. They are literals, so that the server reads
 /// only these ranges.
-fn select(numbers: &ChangeCursor) -> String {
+fn select_ids_sql(numbers: &ChangeCursor) -> String {
     let ranges: Vec<_> = numbers
         .ranges()
         .iter()
@@ -193,14 +201,14 @@ fn select(numbers: &ChangeCursor) -> String {
 
 /// Stores the head. Other sessions can see a commit a moment before it is on disk. This commit
 /// reaches the disk after all those that the head has seen.
-async fn store(session: &mut Session, head: &ChangeCursor) -> Result<(), StoreError> {
+async fn store_head(session: &mut Session, head: &ChangeCursor) -> Result<(), StoreError> {
     let text = head.to_string();
     let mut attempt = 1;
     loop {
-        let statement = Statement::new(&STORE, [text.as_str().into(), text.as_str().into()]);
+        let statement = Statement::new(&UPSERT_HEAD, [text.as_str().into(), text.as_str().into()]);
         match session.execute(statement).await {
             Ok(_) | Err(StoreError::ReadOnly(_)) => return Ok(()),
-            Err(StoreError::Conflict(_)) if attempt < ATTEMPTS => attempt += 1,
+            Err(StoreError::Conflict(_)) if attempt < MAX_STORE_ATTEMPTS => attempt += 1,
             Err(error) => return Err(error),
         }
     }
@@ -213,14 +221,14 @@ mod tests {
     #[test]
     fn the_feed_head_stops_advancing_at_the_gap_limit_and_loses_no_entry() {
         let every_other = |numbers: std::ops::Range<u64>| {
-            ChangeCursor::of(&numbers.step_by(2).collect::<Vec<_>>())
+            ChangeCursor::from_numbers(&numbers.step_by(2).collect::<Vec<_>>())
         };
         let next = every_other(1..1_000);
-        let moved = with_few_gaps(ChangeCursor::default(), &next);
+        let moved = advance_within_gap_limit(ChangeCursor::default(), &next);
         assert_eq!(moved, next.up_to(401));
 
         let head = every_other(2_000..2_300);
-        let moved = with_few_gaps(head.clone(), &head.union(&next));
+        let moved = advance_within_gap_limit(head.clone(), &head.union(&next));
         assert_eq!(moved.gaps().ranges().len(), MAX_GAPS);
         assert_eq!(moved, head.union(&next.up_to(101)));
     }

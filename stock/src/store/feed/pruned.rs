@@ -6,17 +6,17 @@
 //! entry is missing.
 
 use super::ChangeCursor;
-use super::stored::{MAX_GAPS, numbers_in};
+use super::stored::{MAX_GAPS, parse_number_set};
 use crate::domain::operation::MAX_INTEGER;
 use crate::store::StoreError;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
 /// A log that spans more numbers is not counted.
-const MAX_COUNTED: u64 = 100_000;
+const MAX_COUNTED_LOG_SPAN: u64 = 100_000;
 
 /// One statement, so that the account and the ends of the log are from the same moment.
-const READ: Sql = Sql::same(
+const SELECT_LEDGER: Sql = Sql::portable(
     "SELECT COALESCE(numbers, '0') AS pruned, COALESCE(checked, '0') AS checked,
         COALESCE(removed, 0) AS removed, COALESCE(revision, 0) AS revision, oldest, newest
     FROM (SELECT MIN(id) AS oldest, MAX(id) AS newest FROM product_stock_logs) AS ends
@@ -25,24 +25,24 @@ const READ: Sql = Sql::same(
 
 /// How many deleted entries the account does not have. A record has had one entry for each version,
 /// from 0 on.
-const UNACCOUNTED: Sql = Sql::same(
+const COUNT_UNACCOUNTED_ENTRIES: Sql = Sql::portable(
     "SELECT CAST((SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
         - (SELECT COUNT(*) FROM product_stock_logs)
         - COALESCE((SELECT removed FROM stock_feed WHERE name = 'pruned'), 0) AS SIGNED) AS entries",
 );
 
 /// Creates the row if it is missing, and locks it.
-const LOCK: Sql = Sql::same(
+const LOCK_LEDGER: Sql = Sql::portable(
     "INSERT INTO stock_feed (name) VALUES ('pruned') ON DUPLICATE KEY UPDATE name = name",
 );
 
-const WRITE: Sql = Sql::same(
+const UPDATE_LEDGER: Sql = Sql::portable(
     "UPDATE stock_feed SET numbers = ?, checked = ?, removed = ?, revision = revision + 1
     WHERE name = 'pruned' AND revision = ?",
 );
 
 /// The row `pruned`, and the ends of the log.
-pub(in crate::store) struct Account {
+pub(in crate::store) struct PruningLedger {
     pruned: ChangeCursor,
     /// The numbers below the oldest entry that are accounted for, as pruned or as never used.
     checked: ChangeCursor,
@@ -55,48 +55,48 @@ pub(in crate::store) struct Account {
 
 /// Returns the numbers of the head whose entries were pruned, or may have been. The head must have
 /// been read before.
-pub(super) async fn numbers(
+pub(super) async fn read_pruned_numbers(
     session: &mut Session,
     head: &ChangeCursor,
 ) -> Result<ChangeCursor, StoreError> {
-    let mut account = Account::read(session).await?;
-    if account.check(session, head).await? {
+    let mut ledger = PruningLedger::read(session).await?;
+    if ledger.reconcile(session, head).await? {
         let stored = async {
-            session.execute(Statement::new(&LOCK, [])).await?;
-            account.write(session).await
+            session.execute(Statement::new(&LOCK_LEDGER, [])).await?;
+            ledger.write(session).await
         };
-        // `check` has updated the list of pruned log ids, so try to save it. Ignore a read-only
+        // `reconcile` has updated the list of pruned log ids, so try to save it. Ignore a read-only
         // server or a conflict, because the next call can compute the same update again.
         match stored.await {
             Ok(()) | Err(StoreError::ReadOnly(_) | StoreError::Conflict(_)) => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(account.pruned)
+    Ok(ledger.pruned)
 }
 
-impl Account {
+impl PruningLedger {
     /// Locks the account for a transaction that prunes entries of this head.
     pub(in crate::store) async fn lock(
         session: &mut Session,
         head: &ChangeCursor,
     ) -> Result<Self, StoreError> {
-        session.execute(Statement::new(&LOCK, [])).await?;
-        let mut account = Self::read(session).await?;
-        account.check(session, head).await?;
-        Ok(account)
+        session.execute(Statement::new(&LOCK_LEDGER, [])).await?;
+        let mut ledger = Self::read(session).await?;
+        ledger.reconcile(session, head).await?;
+        Ok(ledger)
     }
 
     /// Notes that the transaction has pruned the entries with these numbers. `deleted` of them were
     /// still there.
-    pub(in crate::store) async fn note(
+    pub(in crate::store) async fn note_pruned(
         mut self,
         session: &mut Session,
         head: &ChangeCursor,
         numbers: &[u64],
         deleted: u64,
     ) -> Result<(), StoreError> {
-        self.pruned = self.pruned.union(&ChangeCursor::of(numbers));
+        self.pruned = self.pruned.union(&ChangeCursor::from_numbers(numbers));
         // The pruned log ids are stored as ranges, and each id that was never used leaves a gap
         // between two ranges. Keep only the newest `MAX_GAPS` gaps, and count the older ones as
         // pruned, so that the stored list stays short.
@@ -118,7 +118,7 @@ impl Account {
                 // The log is now empty. Older versions of this program delete entries without
                 // counting them in `removed`, so add those entries to the count. Their ids are in
                 // `pruned` by now.
-                let unaccounted = unaccounted(session).await?;
+                let unaccounted = count_unaccounted(session).await?;
                 self.removed = rest.removed.saturating_add_signed(unaccounted);
             }
         }
@@ -137,26 +137,28 @@ impl Account {
         session: &mut Session,
         skipped: u64,
     ) -> Result<(), StoreError> {
-        self.pruned = ChangeCursor::of(&[skipped]);
+        self.pruned = ChangeCursor::from_numbers(&[skipped]);
         self.checked = ChangeCursor::all(skipped);
         self.write(session).await
     }
 
     async fn read(session: &mut Session) -> Result<Self, StoreError> {
-        let row = session.one(Statement::new(&READ, [])).await?;
+        let row = session
+            .fetch_one(Statement::new(&SELECT_LEDGER, []))
+            .await?;
         Ok(Self {
-            pruned: numbers_in(&row, "pruned")?,
-            checked: numbers_in(&row, "checked")?,
+            pruned: parse_number_set(&row, "pruned")?,
+            checked: parse_number_set(&row, "checked")?,
             removed: row.unsigned("removed")?,
             revision: row.unsigned("revision")?,
-            oldest: row.optional("oldest")?,
-            newest: row.optional("newest")?,
+            oldest: row.optional_unsigned("oldest")?,
+            newest: row.optional_unsigned("newest")?,
         })
     }
 
     /// Accounts for the numbers that have left the log without a note. Returns whether there were
     /// any.
-    async fn check(
+    async fn reconcile(
         &mut self,
         session: &mut Session,
         head: &ChangeCursor,
@@ -167,7 +169,7 @@ impl Account {
             return Ok(false);
         }
         let span = self.newest.unwrap_or(0) - self.oldest.unwrap_or(0);
-        if span > MAX_COUNTED || unaccounted(session).await? > 0 {
+        if span > MAX_COUNTED_LOG_SPAN || count_unaccounted(session).await? > 0 {
             self.pruned = self.pruned.union(&below);
         }
         self.checked = self.checked.union(&below);
@@ -182,14 +184,19 @@ impl Account {
     /// Writes the row, unless another session has written it since it was read.
     async fn write(&self, session: &mut Session) -> Result<(), StoreError> {
         let (pruned, checked) = (self.pruned.to_string(), self.checked.to_string());
-        let statement = Statement::new(&WRITE, [pruned.as_str().into(), checked.as_str().into()])
-            .bind(self.removed)
-            .bind(self.revision);
+        let statement = Statement::new(
+            &UPDATE_LEDGER,
+            [pruned.as_str().into(), checked.as_str().into()],
+        )
+        .bind(self.removed)
+        .bind(self.revision);
         session.execute(statement).await.map(drop)
     }
 }
 
-async fn unaccounted(session: &mut Session) -> Result<i64, StoreError> {
-    let row = session.one(Statement::new(&UNACCOUNTED, [])).await?;
-    Ok(row.number("entries")?.unwrap_or_default())
+async fn count_unaccounted(session: &mut Session) -> Result<i64, StoreError> {
+    let row = session
+        .fetch_one(Statement::new(&COUNT_UNACCOUNTED_ENTRIES, []))
+        .await?;
+    Ok(row.optional_signed("entries")?.unwrap_or_default())
 }

@@ -9,7 +9,7 @@ use crate::store::db::row::Row;
 pub(super) const MAX_GAPS: usize = 200;
 
 /// Reads a set of numbers from a column of `stock_feed`.
-pub(super) fn numbers_in(row: &Row, column: &str) -> Result<ChangeCursor, StoreError> {
+pub(super) fn parse_number_set(row: &Row, column: &str) -> Result<ChangeCursor, StoreError> {
     ChangeCursor::parse(&row.string(column)?).ok_or_else(|| StoreError::Damaged {
         reason: format!("stock_feed, {column}: not a set of numbers"),
     })

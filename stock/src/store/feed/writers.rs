@@ -13,35 +13,35 @@ use crate::store::db::statement::{Sql, Statement};
 
 /// The time for statements of other database users, which the process list shows only with the
 /// privilege `PROCESS`.
-const GRACE: Duration = Duration::from_millis(100);
+const HIDDEN_INSERT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
 /// How often the process list is read before the gaps are left for the next call.
-const READS: u32 = 10;
+const MAX_PROCESS_LIST_POLLS: u32 = 10;
 
 /// The pause between two reads of the process list.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const PROCESS_LIST_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Each server has only some of these variables.
-const ROLE: &str = "SHOW VARIABLES WHERE Variable_name IN
+const SHOW_ROLE_VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('read_only', 'innodb_read_only', 'wsrep_on', 'group_replication_single_primary_mode')";
 
 /// The sessions that may be adding log entries, or whose statement cannot be seen at the moment.
 /// The backslashes keep the pattern from matching this statement. The server's own threads are left
 /// out: an idle replication thread shows no statement for as long as it runs.
-const INSERTING: &str = r"SELECT CAST(ID AS SIGNED) AS id, CAST(INFO AS CHAR) AS text, CAST(DATABASE() AS CHAR) AS here
+const SELECT_INSERTING_SESSIONS: &str = r"SELECT CAST(ID AS SIGNED) AS id, CAST(INFO AS CHAR) AS text, CAST(DATABASE() AS CHAR) AS here
     FROM information_schema.PROCESSLIST
     WHERE (DB IS NULL OR DB = DATABASE()) AND USER NOT IN ('system user', 'event_scheduler')
         AND (INFO LIKE '%INSERT%product\_stock\_logs%' OR (INFO IS NULL AND COMMAND IN ('Query', 'Execute', 'Busy')))";
 
 /// The first entry from a number on.
-const AGE: Sql = Sql::same(
+const SELECT_ENTRY_AGE: Sql = Sql::portable(
     "SELECT id, created_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE AS is_old
     FROM product_stock_logs WHERE id >= ? ORDER BY id LIMIT 1",
 );
 
 /// Where the transactions run that write the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
+enum ServerRole {
     /// All of them run on this server.
     Primary,
     /// Some may run on other nodes, and are invisible until they commit.
@@ -58,18 +58,18 @@ pub(super) async fn written_up_to(
     first: u64,
     newest: u64,
 ) -> Result<u64, StoreError> {
-    match role(session).await? {
+    match read_role(session).await? {
         // A replica cannot see which inserts still run on the primary, so return 0, which promises
         // nothing. Instances that use the primary find out which log ids stay unused, and store
         // that in the database.
-        Role::ReadOnly => Ok(0),
-        Role::ClusterNode => minute_old(session, first, newest).await,
-        Role::Primary => match inserts_have_ended(session).await {
+        ServerRole::ReadOnly => Ok(0),
+        ServerRole::ClusterNode => find_minute_old_entry(session, first, newest).await,
+        ServerRole::Primary => match inserts_have_ended(session).await {
             Ok(true) => Ok(newest),
             Ok(false) => Ok(0),
             Err(error @ (StoreError::Other(_) | StoreError::MissingTable(_))) => {
                 tracing::debug!(error = %chain(&error), "cannot read the process list");
-                minute_old(session, first, newest).await
+                find_minute_old_entry(session, first, newest).await
             }
             Err(error) => Err(error),
         },
@@ -78,7 +78,7 @@ pub(super) async fn written_up_to(
 
 /// Returns the number of a late entry between `first` and `last` that is older than a minute, or 0.
 /// Transactions take less time, so those with smaller numbers have ended.
-pub(super) async fn minute_old(
+pub(super) async fn find_minute_old_entry(
     session: &mut Session,
     mut first: u64,
     mut last: u64,
@@ -86,10 +86,12 @@ pub(super) async fn minute_old(
     let mut old = 0;
     while first <= last {
         let middle = first.midpoint(last);
-        let found = session.all(Statement::new(&AGE, [middle.into()])).await?;
+        let found = session
+            .fetch_all(Statement::new(&SELECT_ENTRY_AGE, [middle.into()]))
+            .await?;
         match found.first() {
-            Some(row) if row.unsigned("is_old")? != 0 && row.serial()? <= last => {
-                old = row.serial()?;
+            Some(row) if row.unsigned("is_old")? != 0 && row.row_id()? <= last => {
+                old = row.row_id()?;
                 first = old + 1;
             }
             _ => last = middle - 1,
@@ -98,14 +100,14 @@ pub(super) async fn minute_old(
     Ok(old)
 }
 
-async fn role(session: &mut Session) -> Result<Role, StoreError> {
-    let mut role = Role::Primary;
-    for row in session.text(ROLE.to_owned()).await? {
+async fn read_role(session: &mut Session) -> Result<ServerRole, StoreError> {
+    let mut role = ServerRole::Primary;
+    for row in session.fetch_raw(SHOW_ROLE_VARIABLES.to_owned()).await? {
         let is_on = row.string("Value")? != "OFF";
         match (row.string("Variable_name")?.as_str(), is_on) {
-            ("read_only" | "innodb_read_only", true) => return Ok(Role::ReadOnly),
+            ("read_only" | "innodb_read_only", true) => return Ok(ServerRole::ReadOnly),
             ("wsrep_on", true) | ("group_replication_single_primary_mode", false) => {
-                role = Role::ClusterNode;
+                role = ServerRole::ClusterNode;
             }
             _ => {}
         }
@@ -116,25 +118,28 @@ async fn role(session: &mut Session) -> Result<Role, StoreError> {
 /// Waits a moment for the statements that are adding log entries. Returns whether all of them have
 /// ended.
 async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
-    tokio::time::sleep(GRACE).await;
-    let mut running = inserting(session).await?;
-    for _ in 1..READS {
+    tokio::time::sleep(HIDDEN_INSERT_GRACE_PERIOD).await;
+    let mut running = inserting_sessions(session).await?;
+    for _ in 1..MAX_PROCESS_LIST_POLLS {
         if running.is_empty() {
             break;
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
-        running = &running & &inserting(session).await?;
+        tokio::time::sleep(PROCESS_LIST_POLL_INTERVAL).await;
+        running = &running & &inserting_sessions(session).await?;
     }
     Ok(running.is_empty())
 }
 
-async fn inserting(session: &mut Session) -> Result<HashSet<u64>, StoreError> {
+async fn inserting_sessions(session: &mut Session) -> Result<HashSet<u64>, StoreError> {
     let mut writers = HashSet::new();
-    for row in session.text(INSERTING.to_owned()).await? {
+    for row in session
+        .fetch_raw(SELECT_INSERTING_SESSIONS.to_owned())
+        .await?
+    {
         let database = row.string("here")?;
-        let text = row.text("text")?;
+        let text = row.optional_string("text")?;
         if text.is_none_or(|text| inserts_into_log(&text, &database)) {
-            writers.insert(row.serial()?);
+            writers.insert(row.row_id()?);
         }
     }
     Ok(writers)
@@ -142,16 +147,16 @@ async fn inserting(session: &mut Session) -> Result<HashSet<u64>, StoreError> {
 
 /// Whether the log is the target of an `INSERT` in this text, and not only its source.
 fn inserts_into_log(text: &str, database: &str) -> bool {
-    const TABLE: &str = "product_stock_logs";
+    const LOG_TABLE: &str = "product_stock_logs";
     let text = text.to_lowercase().replace(['`', '"'], "");
-    let with_database = format!("{}.{TABLE}", database.to_lowercase());
+    let with_database = format!("{}.{LOG_TABLE}", database.to_lowercase());
     let is_separator = |letter: char| letter.is_whitespace() || "();,/".contains(letter);
     let mut is_target = false;
     for word in text.split(is_separator) {
         match word {
             "insert" => is_target = true,
             "select" | "table" | "value" | "values" | "with" => is_target = false,
-            _ if is_target && (word == TABLE || word == with_database) => return true,
+            _ if is_target && (word == LOG_TABLE || word == with_database) => return true,
             _ => {}
         }
     }

@@ -3,14 +3,14 @@
 
 use std::time::UNIX_EPOCH;
 
-use super::hold;
+use super::parse_hold;
 use crate::domain::hold::Hold;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError};
 
 /// Takes the time of the cursor twice, its number, and the size. SQLite would sort all that an OR
 /// finds.
-const DUE: Sql = select!(
+const SELECT_DUE_HOLDS: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
         WHERE h.expires_at <= UTC_TIMESTAMP(6)
             AND (h.expires_at > TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND
@@ -30,7 +30,7 @@ const DUE: Sql = select!(
 );
 
 /// Reads all that are due, to sort them.
-const DUE_BY_NUMBER: Sql = select!(
+const SELECT_DUE_HOLDS_BY_ID: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
         WHERE h.expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
     "FROM stock_holds AS h INDEXED BY stock_holds_expiry
@@ -60,9 +60,11 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
-        let statement = Statement::new(&DUE_BY_NUMBER, [after.unwrap_or(0).into()]);
-        self.page(statement, size, hold, |hold| hold.id.unwrap_or_default())
-            .await
+        let statement = Statement::new(&SELECT_DUE_HOLDS_BY_ID, [after.unwrap_or(0).into()]);
+        self.find_page(statement, size, parse_hold, |hold| {
+            hold.id.unwrap_or_default()
+        })
+        .await
     }
 
     /// A page of the holds whose time is over by the database's clock, the earliest first.
@@ -73,15 +75,18 @@ impl Store {
     ) -> Result<DueHolds, StoreError> {
         let DueCursor { micros, id } = after.unwrap_or_default();
         let size = u64::from(size.get());
-        let statement = Statement::new(&DUE, [micros, micros, id, size].map(Into::into));
-        let items = self.find(statement, hold).await?;
+        let statement = Statement::new(
+            &SELECT_DUE_HOLDS,
+            [micros, micros, id, size].map(Into::into),
+        );
+        let items = self.find(statement, parse_hold).await?;
         let is_full = items.len() as u64 == size;
-        let next = items.last().filter(|_| is_full).and_then(cursor);
+        let next = items.last().filter(|_| is_full).and_then(due_cursor);
         Ok(DueHolds { items, next })
     }
 }
 
-fn cursor(hold: &Hold) -> Option<DueCursor> {
+fn due_cursor(hold: &Hold) -> Option<DueCursor> {
     let time = hold.ends_at()?.duration_since(UNIX_EPOCH).ok()?;
     Some(DueCursor {
         micros: u64::try_from(time.as_micros()).ok()?,

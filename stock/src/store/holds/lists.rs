@@ -1,7 +1,7 @@
 //! Pages of the holds of an order or a record, newest first. The cursor is the number of the last
 //! hold.
 
-use super::hold;
+use super::parse_hold;
 use crate::domain::hold::Hold;
 use crate::domain::operation::{Id, MAX_INTEGER};
 use crate::domain::request::OrderId;
@@ -10,14 +10,14 @@ use crate::store::{Page, PageSize, Store, StoreError};
 
 /// A warehouse that is NULL means all warehouses. In SQLite, the plus sign rules out the primary
 /// key.
-const OF_ORDER: Sql = select!(
+const SELECT_HOLDS_OF_ORDER: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_order)
         WHERE order_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id < ? ORDER BY id DESC LIMIT ?",
     "FROM stock_holds AS h
         WHERE order_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND +id < ? ORDER BY +id DESC LIMIT ?"
 );
 
-const OPEN_OF_RECORD: Sql = select!(
+const SELECT_OPEN_HOLDS_OF_RECORD: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_open)
         WHERE stock_id = ? AND state = 'open' AND id < ? ORDER BY id DESC LIMIT ?",
     "FROM stock_holds AS h INDEXED BY stock_holds_open
@@ -45,7 +45,7 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
         let values = [order_id.as_str().into(), warehouse_id.map(Id::get).into()];
-        self.page_of_holds(Statement::new(&OF_ORDER, values), before, size)
+        self.page_of_holds(Statement::new(&SELECT_HOLDS_OF_ORDER, values), before, size)
             .await
     }
 
@@ -56,7 +56,7 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
-        let statement = Statement::new(&OPEN_OF_RECORD, [stock_id.into()]);
+        let statement = Statement::new(&SELECT_OPEN_HOLDS_OF_RECORD, [stock_id.into()]);
         self.page_of_holds(statement, before, size).await
     }
 
@@ -67,7 +67,9 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
         let statement = statement.bind(before.unwrap_or(MAX_INTEGER));
-        self.page(statement, size, hold, |hold| hold.id.unwrap_or_default())
-            .await
+        self.find_page(statement, size, parse_hold, |hold| {
+            hold.id.unwrap_or_default()
+        })
+        .await
     }
 }

@@ -11,7 +11,7 @@ use crate::store::{PageSize, Store, StoreError, customers};
 
 /// The holds above a number. For each: whether it was made before a time, and whether it has been
 /// closed since before.
-const AGES_OF_HOLDS: Sql = Sql {
+const SELECT_HOLD_AGES: Sql = Sql {
     mysql: "SELECT id, order_id, created_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_old,
             state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_over
         FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
@@ -22,7 +22,7 @@ const AGES_OF_HOLDS: Sql = Sql {
 
 /// A row for each order: its id if one of its holds has not been closed since before a time, and
 /// else NULL.
-const IN_USE: Sql = Sql {
+const SELECT_ORDERS_IN_USE: Sql = Sql {
     mysql: concat!("SELECT (SELECT order_id FROM stock_holds FORCE INDEX (stock_holds_order)
             WHERE (state = 'open' OR updated_at >= '1970-01-01' + INTERVAL ? MICROSECOND)
                 AND order_id = ", unhex!(ascii, "k.o"), " LIMIT 1) AS order_id
@@ -62,13 +62,15 @@ impl Store {
         let mut kept = BTreeSet::new();
         loop {
             let values = [before, before, last, size.get().into()].map(Into::into);
-            let ages = Statement::new(&AGES_OF_HOLDS, values);
-            let ages = self.find(ages, HoldAge::of).await?;
-            let over = ages.iter().filter(|age| age.is_over);
-            let mut orders: BTreeSet<_> = over.map(|age| &age.order_id).collect();
+            let ages = Statement::new(&SELECT_HOLD_AGES, values);
+            let ages = self.find(ages, HoldAge::from_row).await?;
+            let long_closed = ages.iter().filter(|age| age.is_long_closed);
+            let mut orders: BTreeSet<_> = long_closed.map(|age| &age.order_id).collect();
             orders.retain(|order_id| !kept.contains(*order_id));
             if !orders.is_empty() {
-                let in_use = self.find(in_use(&orders, before), order_in_use).await?;
+                let in_use = self
+                    .find(select_orders_in_use(&orders, before), parse_order_in_use)
+                    .await?;
                 kept.extend(in_use.into_iter().flatten());
                 orders.retain(|order_id| !kept.contains(*order_id));
                 match self.delete_orders(&orders, before).await {
@@ -78,7 +80,7 @@ impl Store {
                 }
             }
             match ages.last() {
-                Some(newest) if ages.iter().any(|age| age.is_old || age.is_over) => {
+                Some(newest) if ages.iter().any(|age| age.is_old || age.is_long_closed) => {
                     last = newest.id;
                 }
                 _ => return Ok(removed),
@@ -102,10 +104,10 @@ impl Store {
         let customers = customers::delete(orders.iter().copied());
         transaction.session.execute(customers).await?;
         let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])
-            .rows(orders.iter().map(|order_id| [Hex(order_id.as_str())]))
+            .bind_rows(orders.iter().map(|order_id| [Hex(order_id.as_str())]))
             .bind(before);
         let removed = transaction.session.execute(delete).await?;
-        let used = transaction.find(in_use(orders, before), order_in_use);
+        let used = transaction.find(select_orders_in_use(orders, before), parse_order_in_use);
         if used.await?.iter().any(Option::is_some) {
             transaction.rollback().await;
             return Ok(0);
@@ -115,13 +117,13 @@ impl Store {
     }
 }
 
-fn in_use(orders: &BTreeSet<&OrderId>, before: u64) -> Statement<'static> {
+fn select_orders_in_use(orders: &BTreeSet<&OrderId>, before: u64) -> Statement<'static> {
     let orders = orders.iter().map(|order_id| [Hex(order_id.as_str())]);
-    Statement::new(&IN_USE, [before.into()]).rows(orders)
+    Statement::new(&SELECT_ORDERS_IN_USE, [before.into()]).bind_rows(orders)
 }
 
-fn order_in_use(row: &Row) -> Result<Option<OrderId>, StoreError> {
-    Ok(row.text("order_id")?.map(OrderId::stored))
+fn parse_order_in_use(row: &Row) -> Result<Option<OrderId>, StoreError> {
+    Ok(row.optional_string("order_id")?.map(OrderId::stored))
 }
 
 /// How a hold stands to the time of the pruning.
@@ -131,16 +133,16 @@ struct HoldAge {
     /// It was made before that time.
     is_old: bool,
     /// It has been closed since before that time.
-    is_over: bool,
+    is_long_closed: bool,
 }
 
 impl HoldAge {
-    fn of(row: &Row) -> Result<Self, StoreError> {
+    fn from_row(row: &Row) -> Result<Self, StoreError> {
         Ok(Self {
-            id: row.serial()?,
+            id: row.row_id()?,
             order_id: OrderId::stored(row.string("order_id")?),
             is_old: row.unsigned("is_old")? != 0,
-            is_over: row.unsigned("is_over")? != 0,
+            is_long_closed: row.unsigned("is_over")? != 0,
         })
     }
 }

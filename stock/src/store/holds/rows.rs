@@ -1,6 +1,6 @@
 //! Reads holds with their totals, their product and their customer.
 
-use super::hold;
+use super::parse_hold;
 use crate::domain::hold_row::{HoldRow, Totals};
 use crate::domain::request::{Customer, OrderId};
 use crate::store::db::row::Row;
@@ -8,7 +8,7 @@ use crate::store::db::statement::{Hex, Sql, Statement, micros, unhex};
 use crate::store::{Page, PageSize, Store, StoreError};
 
 /// The holds of an order after the record with a number, sorted by key.
-const SORTED: Sql = select_rows!(
+const SELECT_ORDER_LINES: Sql = select_hold_rows!(
     "stock_holds AS h FORCE INDEX (stock_holds_order)",
     "stock_holds AS h",
     "LEFT JOIN product_stocks AS previous ON previous.id = ?
@@ -18,7 +18,7 @@ const SORTED: Sql = select_rows!(
 );
 
 /// The holds of all orders of customers.
-const OF_CUSTOMERS: Sql = select_rows!(
+const SELECT_HOLDS_OF_CUSTOMERS: Sql = select_hold_rows!(
     concat!(
         "JSON_TABLE(?, '$[*]' COLUMNS (c VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
         STRAIGHT_JOIN stock_customer_orders AS o FORCE INDEX (stock_customer_orders_turn)
@@ -45,21 +45,25 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<HoldRow>, StoreError> {
-        let statement = Statement::new(&SORTED, [after.into(), order_id.as_str().into()]);
-        self.page(statement, size, hold_row, |row| row.hold.stock_id)
+        let statement = Statement::new(
+            &SELECT_ORDER_LINES,
+            [after.into(), order_id.as_str().into()],
+        );
+        self.find_page(statement, size, parse_hold_row, |row| row.hold.stock_id)
             .await
     }
 }
 
 /// A statement that finds the holds of all orders of these customers.
-pub(in crate::store) fn of_customers<'a>(
+pub(in crate::store) fn select_by_customers<'a>(
     customers: impl Iterator<Item = &'a Customer>,
 ) -> Statement<'static> {
-    Statement::new(&OF_CUSTOMERS, []).rows(customers.map(|customer| [Hex(customer.as_str())]))
+    Statement::new(&SELECT_HOLDS_OF_CUSTOMERS, [])
+        .bind_rows(customers.map(|customer| [Hex(customer.as_str())]))
 }
 
-pub(in crate::store) fn hold_row(row: &Row) -> Result<HoldRow, StoreError> {
-    let hold = hold(row)?;
+pub(in crate::store) fn parse_hold_row(row: &Row) -> Result<HoldRow, StoreError> {
+    let hold = parse_hold(row)?;
     let is_counted = row.unsigned("is_counted")? != 0;
     // The column `ordered` is the total of all units that were locked for this hold. Older versions
     // of this program lock units without raising it, so report at least the units that are held
@@ -68,14 +72,14 @@ pub(in crate::store) fn hold_row(row: &Row) -> Result<HoldRow, StoreError> {
     Ok(HoldRow {
         hold,
         product_id: row.id("product_id")?,
-        customer: row.text("customer")?.map(Customer::stored),
-        totals: is_counted.then(|| totals(row)).transpose()?,
+        customer: row.optional_string("customer")?.map(Customer::stored),
+        totals: is_counted.then(|| parse_totals(row)).transpose()?,
         ordered: row.unsigned("ordered")?.max(held),
         is_placed: row.unsigned("placed")? != 0,
     })
 }
 
-fn totals(row: &Row) -> Result<Totals, StoreError> {
+fn parse_totals(row: &Row) -> Result<Totals, StoreError> {
     Ok(Totals {
         shipped: row.unsigned("shipped")?,
         cancelled: row.unsigned("cancelled")?,

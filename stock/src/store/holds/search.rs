@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::rows::hold_row;
+use super::rows::parse_hold_row;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, OrderKind, Request};
@@ -15,16 +15,16 @@ use crate::store::db::statement::{Hex, Sql, Statement, micros, unhex};
 use crate::store::{Store, StoreError};
 
 /// An order with more holds is large.
-const LARGE: usize = 200;
+const MAX_HOLDS_OF_SMALL_ORDER: usize = 200;
 
 /// The most holds that one query reads to explain the rejections of several orders. Beyond that,
 /// each order gets a query.
-const MAX_SHARED_HOLDS: usize = 2 * MAX_ORDER_RECORDS;
+const MAX_HOLDS_PER_SHARED_QUERY: usize = 2 * MAX_ORDER_RECORDS;
 
 /// How much the limit grows if many small orders exceed it.
-const GROWTH: usize = 4;
+const LIMIT_GROWTH_FACTOR: usize = 4;
 
-const OF_ORDERS: Sql = select_rows!(
+const SELECT_HOLDS_OF_ORDERS: Sql = select_hold_rows!(
     concat!(
         "JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON h.order_id = ",
@@ -38,7 +38,7 @@ const OF_ORDERS: Sql = select_rows!(
 );
 
 /// Holds by their order and their variant, in all warehouses.
-const OF_VARIANTS: Sql = select_rows!(
+const SELECT_HOLDS_OF_VARIANTS: Sql = select_hold_rows!(
     concat!("JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', v BIGINT PATH '$[1]')) AS k
         STRAIGHT_JOIN product_stocks AS r FORCE INDEX (product_stocks_key) ON r.variant_id = k.v
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
@@ -49,9 +49,9 @@ const OF_VARIANTS: Sql = select_rows!(
 );
 
 /// Makes a statement that reads some holds of one order.
-macro_rules! of_one_order {
+macro_rules! select_holds_of_order {
     ($rest:literal) => {
-        select_rows!(
+        select_hold_rows!(
             "stock_holds AS h FORCE INDEX (stock_holds_live)",
             "stock_holds AS h INDEXED BY stock_holds_live",
             $rest
@@ -59,15 +59,17 @@ macro_rules! of_one_order {
     };
 }
 
-const OPEN: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
-const LAPSED: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed > 0");
+const SELECT_OPEN_HOLDS: Sql =
+    select_holds_of_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
+const SELECT_LAPSED_HOLDS: Sql = select_holds_of_order!("WHERE h.order_id = ? AND lapsed > 0");
 
 /// Reads all holds of the order, so only a replacement or a cancellation uses it.
-const WITH_LOSSES: Sql = of_one_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
+const SELECT_HOLDS_WITH_LOSSES: Sql =
+    select_holds_of_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
 
 /// Reads one hold of the order, preferring a closed hold. The row names the order's customer, and a
 /// closed hold shows that not all holds have expired.
-const SAMPLE: Sql = of_one_order!("WHERE h.order_id = ? LIMIT 1");
+const SELECT_SAMPLE_HOLD: Sql = select_holds_of_order!("WHERE h.order_id = ? LIMIT 1");
 
 /// The search for the holds of some requests.
 pub(in crate::store) struct HoldSearch<'a> {
@@ -76,7 +78,7 @@ pub(in crate::store) struct HoldSearch<'a> {
     small: BTreeSet<&'a OrderId>,
     large: BTreeSet<&'a OrderId>,
     /// The row limit of the query for all small orders together.
-    most: usize,
+    limit: usize,
 }
 
 impl<'a> HoldSearch<'a> {
@@ -84,7 +86,7 @@ impl<'a> HoldSearch<'a> {
         let mut small = BTreeSet::new();
         let mut size = 0;
         for request in requests {
-            small.extend(request.changes.iter().filter_map(|it| it.hold_of()));
+            small.extend(request.changes.iter().filter_map(|change| change.hold_of()));
             size += request.changes.len();
             if let Some(order) = &request.order {
                 small.insert(&order.order_id);
@@ -95,30 +97,32 @@ impl<'a> HoldSearch<'a> {
             requests,
             small,
             large: BTreeSet::new(),
-            most: LARGE + 2 * size,
+            limit: MAX_HOLDS_OF_SMALL_ORDER + 2 * size,
         }
     }
 
     /// The statement for the small orders, if there are any.
-    pub(in crate::store) fn of_small_orders(&self) -> Option<Statement<'static>> {
-        (!self.small.is_empty()).then(|| of_orders(self.small.iter().copied(), self.most))
+    pub(in crate::store) fn select_small_orders(&self) -> Option<Statement<'static>> {
+        (!self.small.is_empty()).then(|| select_by_orders(self.small.iter().copied(), self.limit))
     }
 
     /// The statements for the large orders.
-    pub(in crate::store) fn of_large_orders(&self) -> Vec<Statement<'a>> {
+    pub(in crate::store) fn select_large_orders(&self) -> Vec<Statement<'a>> {
         let mut variants = BTreeSet::<(&OrderId, Id)>::new();
         let mut whole = BTreeSet::new();
         let mut replaced_or_cancelled = BTreeSet::new();
         for request in self.requests.iter().filter(|_| !self.large.is_empty()) {
             let changes = request.changes.iter();
-            variants.extend(changes.filter_map(|it| Some((it.hold_of()?, it.key.variant_id))));
+            variants.extend(
+                changes.filter_map(|change| Some((change.hold_of()?, change.key.variant_id))),
+            );
             if let Some(order) = &request.order {
                 variants.extend(
                     order
                         .kind
                         .lines()
                         .iter()
-                        .map(|it| (&order.order_id, it.variant_id)),
+                        .map(|line| (&order.order_id, line.variant_id)),
                 );
                 whole.insert(&order.order_id);
                 if let OrderKind::Replace { .. } | OrderKind::Cancel = order.kind {
@@ -129,11 +133,18 @@ impl<'a> HoldSearch<'a> {
         let mut statements = Vec::new();
         for &order_id in whole.intersection(&self.large) {
             let of_order = |sql| Statement::new(sql, [order_id.as_str().into()]);
-            statements.extend([&SAMPLE, &OPEN, &LAPSED].map(of_order));
+            statements.extend(
+                [
+                    &SELECT_SAMPLE_HOLD,
+                    &SELECT_OPEN_HOLDS,
+                    &SELECT_LAPSED_HOLDS,
+                ]
+                .map(of_order),
+            );
             statements.extend(
                 replaced_or_cancelled
                     .contains(order_id)
-                    .then(|| of_order(&WITH_LOSSES)),
+                    .then(|| of_order(&SELECT_HOLDS_WITH_LOSSES)),
             );
         }
         variants.retain(|(order_id, _)| self.large.contains(order_id));
@@ -141,7 +152,7 @@ impl<'a> HoldSearch<'a> {
             let rows = variants.iter();
             let rows =
                 rows.map(|(order_id, variant_id)| (Hex(order_id.as_str()), variant_id.get()));
-            statements.push(Statement::new(&OF_VARIANTS, []).rows(rows));
+            statements.push(Statement::new(&SELECT_HOLDS_OF_VARIANTS, []).bind_rows(rows));
         }
         statements
     }
@@ -150,7 +161,7 @@ impl<'a> HoldSearch<'a> {
     /// that the caller must search again. Then some orders count as large from now on, or else the
     /// limit grows.
     pub(in crate::store) fn narrow(&mut self, found: &[HoldRow]) -> bool {
-        if found.len() <= self.most {
+        if found.len() <= self.limit {
             return false;
         }
         let mut counts = HashMap::<&OrderId, usize>::new();
@@ -159,14 +170,18 @@ impl<'a> HoldSearch<'a> {
         }
         // The query has found too many holds. So move some orders to `large`, for which the next
         // search reads only the holds that the requests can change. Move an order if it has more
-        // than `LARGE` holds, or if its requests name single variants and so do not need its other
-        // holds.
-        let whole = self.requests.iter().filter_map(|it| it.order.as_ref());
+        // than `MAX_HOLDS_OF_SMALL_ORDER` holds, or if its requests name single variants and so do
+        // not need its other holds.
+        let whole = self
+            .requests
+            .iter()
+            .filter_map(|request| request.order.as_ref());
         let whole: BTreeSet<_> = whole.map(|order| &order.order_id).collect();
-        let is_large = |id: &&OrderId| !whole.contains(id) || counts.get(id) > Some(&LARGE);
+        let is_large =
+            |id: &&OrderId| !whole.contains(id) || counts.get(id) > Some(&MAX_HOLDS_OF_SMALL_ORDER);
         let large: Vec<_> = self.small.iter().copied().filter(is_large).collect();
         if large.is_empty() {
-            self.most *= GROWTH;
+            self.limit *= LIMIT_GROWTH_FACTOR;
         }
         self.large.extend(large);
         self.small.retain(|id| !self.large.contains(id));
@@ -183,7 +198,7 @@ impl Store {
         let holds = request
             .order
             .as_ref()
-            .and_then(|it| found.get(&it.order_id));
+            .and_then(|order| found.get(&order.order_id));
         Ok(holds.cloned().unwrap_or_default())
     }
 
@@ -194,15 +209,15 @@ impl Store {
         let requests = Vec::from_iter(requests.iter().map(Arc::as_ref));
         let mut search = HoldSearch::new(&requests);
         let mut holds = Vec::new();
-        while let Some(statement) = search.of_small_orders() {
-            let found = self.find(statement, hold_row).await?;
+        while let Some(statement) = search.select_small_orders() {
+            let found = self.find(statement, parse_hold_row).await?;
             if !search.narrow(&found) {
                 holds = found;
                 break;
             }
         }
-        for statement in search.of_large_orders() {
-            holds.extend(self.find(statement, hold_row).await?);
+        for statement in search.select_large_orders() {
+            holds.extend(self.find(statement, parse_hold_row).await?);
         }
         holds.sort_by_key(|row| row.hold.key);
         let mut by_order = HashMap::<_, Vec<HoldRow>>::new();
@@ -226,18 +241,21 @@ impl Store {
     ) -> Result<Option<Vec<HoldRow>>, StoreError> {
         let read = |orders: Vec<OrderId>| async move {
             let orders = BTreeSet::from_iter(&orders);
-            self.find(of_orders(orders.into_iter(), MAX_SHARED_HOLDS), hold_row)
-                .await
+            self.find(
+                select_by_orders(orders.into_iter(), MAX_HOLDS_PER_SHARED_QUERY),
+                parse_hold_row,
+            )
+            .await
         };
         let found = self
             .shared
             .holds_of_orders
             .run(std::slice::from_ref(order_id), read)
             .await?;
-        let holds = if found.len() > MAX_SHARED_HOLDS {
+        let holds = if found.len() > MAX_HOLDS_PER_SHARED_QUERY {
             self.find(
-                of_orders([order_id].into_iter(), MAX_ORDER_RECORDS),
-                hold_row,
+                select_by_orders([order_id].into_iter(), MAX_ORDER_RECORDS),
+                parse_hold_row,
             )
             .await?
         } else {
@@ -252,11 +270,14 @@ impl Store {
     }
 }
 
-/// Reads the holds of these orders with a limit of `most + 1`. The extra row tells the caller that
+/// Reads the holds of these orders with a limit of `limit + 1`. The extra row tells the caller that
 /// there are too many.
-fn of_orders<'a>(orders: impl Iterator<Item = &'a OrderId>, most: usize) -> Statement<'static> {
+fn select_by_orders<'a>(
+    orders: impl Iterator<Item = &'a OrderId>,
+    limit: usize,
+) -> Statement<'static> {
     let orders = orders.map(|order_id| [Hex(order_id.as_str())]);
-    Statement::new(&OF_ORDERS, [])
-        .rows(orders)
-        .bind(most as u64 + 1)
+    Statement::new(&SELECT_HOLDS_OF_ORDERS, [])
+        .bind_rows(orders)
+        .bind(limit as u64 + 1)
 }

@@ -15,14 +15,14 @@ use crate::domain::hold_row::{HoldRow, Totals};
 use crate::store::db::statement::{Hex, Sql, Statement, Value, unhex};
 
 /// The time of a write on SQLite.
-macro_rules! now {
+macro_rules! sqlite_now {
     () => {
         "strftime('%Y-%m-%d %H:%M:%f000', 'now')"
     };
 }
 
 /// Adds holds that were only locked, as most are. Each column of a `JSON_TABLE` costs time.
-const ADD_LOCKED: Sql = Sql {
+const INSERT_LOCKED_HOLDS: Sql = Sql {
     mysql: concat!("INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, ordered, placed,
             expires_at, reserved, state, updated_at, counted_at)
         SELECT ", unhex!(ascii, "o"), ", s, v, w, units, units, placed,
@@ -34,12 +34,12 @@ const ADD_LOCKED: Sql = Sql {
             expires_at, reserved, state, updated_at, counted_at)
         SELECT ", unhex!(sqlite, "value ->> 6"), ", value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 3,
             value ->> 4, strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 5) || ' seconds'), 0, 'open',
-            ", now!(), ", ", now!(), "
+            ", sqlite_now!(), ", ", sqlite_now!(), "
         FROM json_each(?)"),
 };
 
 /// Inserts holds in any state. Without `expires_in`, `expires_at` is NULL.
-const ADD: Sql = Sql {
+const INSERT_HOLDS: Sql = Sql {
     mysql: concat!("INSERT INTO stock_holds (locked, reserved, state, lapsed, expires_at, ordered, placed, counted_at,
             shipped, cancelled, refunded, expired, returned, lost, replaced,
             stock_id, variant_id, warehouse_id, order_id, updated_at)
@@ -58,18 +58,18 @@ const ADD: Sql = Sql {
             stock_id, variant_id, warehouse_id, order_id, updated_at)
         SELECT value ->> 1, value ->> 2, value ->> 3, value ->> 4,
             strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 0) || ' seconds'), value ->> 5, value ->> 6,
-            CASE value ->> 7 WHEN 1 THEN ", now!(), " END,
+            CASE value ->> 7 WHEN 1 THEN ", sqlite_now!(), " END,
             value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12, value ->> 13, value ->> 14,
-            value ->> 15, value ->> 16, value ->> 17, ", unhex!(sqlite, "value ->> 18"), ", ", now!(), "
+            value ->> 15, value ->> 16, value ->> 17, ", unhex!(sqlite, "value ->> 18"), ", ", sqlite_now!(), "
         FROM json_each(?)"),
 };
 
 /// Updates several holds to the same values. The parameters are: whether to keep `expires_at`,
-/// [`contents`], and the ids.
+/// [`common_values`], and the ids.
 ///
 /// Most holds of a transaction are alike, such as "one unit, paid". Such a statement takes half as
 /// long for each as a join with a `JSON_TABLE`.
-const WRITE: Sql = Sql {
+const UPDATE_HOLDS: Sql = Sql {
     mysql: "UPDATE stock_holds FORCE INDEX (PRIMARY) SET expires_at = IF(?, expires_at, UTC_TIMESTAMP(6) + INTERVAL ? SECOND),
             locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = GREATEST(ordered, ?), placed = ?,
             counted_at = IF(?, UTC_TIMESTAMP(6), NULL), updated_at = UTC_TIMESTAMP(6),
@@ -78,20 +78,20 @@ const WRITE: Sql = Sql {
     sqlite: concat!("UPDATE stock_holds
         SET expires_at = CASE ? WHEN 1 THEN expires_at ELSE strftime('%Y-%m-%d %H:%M:%f', 'now', ? || ' seconds') END,
             locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = MAX(ordered, ?), placed = ?,
-            counted_at = CASE ? WHEN 1 THEN ", now!(), " END, updated_at = ", now!(), ",
+            counted_at = CASE ? WHEN 1 THEN ", sqlite_now!(), " END, updated_at = ", sqlite_now!(), ",
             shipped = ?, cancelled = ?, refunded = ?, expired = ?, returned = ?, lost = ?, replaced = ?
         WHERE id IN (SELECT value FROM json_each(?, '$[0]'))"),
 };
 
-/// The most holds in one [`WRITE`]. MariaDB turns a list of 1,000 numbers into a subquery.
-const WRITTEN_AT_ONCE: usize = 500;
+/// The most holds in one [`UPDATE_HOLDS`]. MariaDB turns a list of 1,000 numbers into a subquery.
+const MAX_HOLDS_PER_UPDATE: usize = 500;
 
 /// Sets `expires_at` of several holds again, from a single reading of the database's clock.
 ///
 /// For example, a request inserts one hold of an order and updates another. Each of the two
 /// statements reads the clock, so the holds would expire at slightly different times. This
 /// statement runs last, and gives both the same time.
-const ALIGN: Sql = Sql {
+const ALIGN_EXPIRY_TIMES: Sql = Sql {
     mysql: concat!("UPDATE JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]',
             s BIGINT PATH '$[1]', expires_in BIGINT PATH '$[2]')) AS n
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
@@ -107,46 +107,59 @@ const ALIGN: Sql = Sql {
 };
 
 /// The statements that write these holds.
-pub(in crate::store) fn write(rows: &[HoldRow]) -> Vec<Statement<'static>> {
+pub(in crate::store) fn statements_for(rows: &[HoldRow]) -> Vec<Statement<'static>> {
     let (new, old): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.hold.id.is_none());
     let (locked, others): (Vec<_>, Vec<_>) = new.into_iter().partition(|row| is_only_locked(row));
     let mut alike = BTreeMap::<_, Vec<_>>::new();
     for row in old {
-        alike.entry(of_old(row)).or_default().push(row);
+        alike.entry(update_values(row)).or_default().push(row);
     }
     let mut groups = vec![&locked[..], &others[..]];
-    let mut statements = Vec::from_iter(statement(&ADD_LOCKED, &locked, of_locked));
-    statements.extend(statement(&ADD, &others, of_new));
+    let mut statements = Vec::from_iter(statement_for_rows(
+        &INSERT_LOCKED_HOLDS,
+        &locked,
+        locked_insert_values,
+    ));
+    statements.extend(statement_for_rows(&INSERT_HOLDS, &others, insert_values));
     for (values, rows) in &alike {
-        for rows in rows.chunks(WRITTEN_AT_ONCE) {
+        for rows in rows.chunks(MAX_HOLDS_PER_UPDATE) {
             let numbers = rows.iter().map(|row| row.hold.id.into()).collect();
-            let write = Statement::new(&WRITE, values.clone()).bind(Value::Tuples(vec![numbers]));
+            let write =
+                Statement::new(&UPDATE_HOLDS, values.clone()).bind(Value::Tuples(vec![numbers]));
             statements.push(write.must_write(rows.len()));
             groups.push(rows);
         }
     }
-    statements.extend(statement(&ALIGN, &timed_apart(&groups), of_time));
+    statements.extend(statement_for_rows(
+        &ALIGN_EXPIRY_TIMES,
+        &holds_to_align(&groups),
+        align_values,
+    ));
     statements
 }
 
-fn statement(
+fn statement_for_rows(
     sql: &'static Sql,
     rows: &[&HoldRow],
     values: fn(&HoldRow) -> Vec<Value<'static>>,
 ) -> Option<Statement<'static>> {
     let values = rows.iter().map(|row| values(row));
-    (!rows.is_empty()).then(|| Statement::new(sql, []).rows(values).must_write(rows.len()))
+    (!rows.is_empty()).then(|| {
+        Statement::new(sql, [])
+            .bind_rows(values)
+            .must_write(rows.len())
+    })
 }
 
 fn is_only_locked(row: &HoldRow) -> bool {
     row.totals == Some(Totals::default()) && row.hold.held.reserved == 0
 }
 
-/// The holds whose times need [`ALIGN`], from the holds of each statement.
+/// The holds whose times need [`ALIGN_EXPIRY_TIMES`], from the holds of each statement.
 ///
 /// Each statement reads the clock. But the holds of one lock must have the very same time, because
 /// they expire together.
-fn timed_apart<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
+fn holds_to_align<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
     let mut orders = BTreeMap::<_, Vec<_>>::new();
     for (index, rows) in statements.iter().enumerate() {
         for row in rows.iter().filter(|row| expires_in(row).is_some()) {
@@ -168,7 +181,7 @@ fn expires_in(row: &HoldRow) -> Option<u64> {
     }
 }
 
-fn of_locked(row: &HoldRow) -> Vec<Value<'static>> {
+fn locked_insert_values(row: &HoldRow) -> Vec<Value<'static>> {
     let hold = &row.hold;
     vec![
         hold.stock_id.into(),
@@ -181,9 +194,9 @@ fn of_locked(row: &HoldRow) -> Vec<Value<'static>> {
     ]
 }
 
-fn of_new(row: &HoldRow) -> Vec<Value<'static>> {
+fn insert_values(row: &HoldRow) -> Vec<Value<'static>> {
     let hold = &row.hold;
-    let mut values = contents(row);
+    let mut values = common_values(row);
     values.push(hold.stock_id.into());
     values.push(hold.key.variant_id.get().into());
     values.push(hold.key.warehouse_id.get().into());
@@ -191,14 +204,14 @@ fn of_new(row: &HoldRow) -> Vec<Value<'static>> {
     values
 }
 
-fn of_old(row: &HoldRow) -> Vec<Value<'static>> {
+fn update_values(row: &HoldRow) -> Vec<Value<'static>> {
     let keeps_time = row.hold.ends_at().is_some();
     let mut values = vec![u64::from(keeps_time).into()];
-    values.extend(contents(row));
+    values.extend(common_values(row));
     values
 }
 
-fn of_time(row: &HoldRow) -> Vec<Value<'static>> {
+fn align_values(row: &HoldRow) -> Vec<Value<'static>> {
     let order_id = Hex(row.hold.order_id.as_str());
     vec![
         order_id.into(),
@@ -207,7 +220,7 @@ fn of_time(row: &HoldRow) -> Vec<Value<'static>> {
     ]
 }
 
-fn contents(row: &HoldRow) -> Vec<Value<'static>> {
+fn common_values(row: &HoldRow) -> Vec<Value<'static>> {
     let totals = row.totals.unwrap_or_default();
     vec![
         expires_in(row).into(),

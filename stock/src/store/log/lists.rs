@@ -3,30 +3,30 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use super::{change, entry};
+use super::{parse_change, parse_entry};
 use crate::domain::log::{Entry, LogSummary, LoggedEntry, NotedEntry};
 use crate::domain::operation::{MAX_INTEGER, StockKey};
-use crate::store::db::row::{Row, damaged};
+use crate::store::db::row::{Row, damaged_column};
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError, Transaction};
 
 /// Makes a statement that reads entries with their numbers and times, from what follows the
 /// columns.
-macro_rules! numbered {
+macro_rules! select_noted_entries {
     ($mysql:literal, $sqlite:literal) => {
         Sql {
             mysql: concat!(
                 "SELECT id, ",
                 micros!(mysql, "created_at"),
                 " AS created_at, ",
-                columns!(),
+                log_columns!(),
                 $mysql
             ),
             sqlite: concat!(
                 "SELECT id, ",
                 micros!(sqlite, "created_at"),
                 " AS created_at, ",
-                columns!(),
+                log_columns!(),
                 $sqlite
             ),
         }
@@ -34,29 +34,29 @@ macro_rules! numbered {
 }
 
 /// How many entries are summed up at once. So no statement takes long.
-const PAGE: u64 = 5_000;
+const ENTRIES_PER_SUMMARY_QUERY: u64 = 5_000;
 
 /// The entries of a record from a version on.
-const OLDEST_FIRST: Sql = Sql::same(concat!(
+const SELECT_ENTRIES_OLDEST_FIRST: Sql = Sql::portable(concat!(
     "SELECT ",
-    columns!(),
+    log_columns!(),
     "FROM product_stock_logs WHERE stock_id = ? AND version >= ? ORDER BY version LIMIT ?"
 ));
 
 /// The entries of a record below a version.
-const NEWEST_FIRST: Sql = numbered!(
+const SELECT_ENTRIES_NEWEST_FIRST: Sql = select_noted_entries!(
     "FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
         WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?",
     "FROM product_stock_logs WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?"
 );
 
-const IN_RANGE: Sql = numbered!(
+const SELECT_ENTRIES_IN_RANGE: Sql = select_noted_entries!(
     "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?",
     "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
 );
 
 /// The log entry of version 0 is the creation of a record.
-const FIRST_STOCKS: Sql = Sql {
+const SELECT_INITIAL_STOCKS: Sql = Sql {
     mysql: "SELECT stock_id, after_stock
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
         STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_version)
@@ -91,9 +91,11 @@ impl Store {
             });
         };
         let values = [row.record.id, before.unwrap_or(MAX_INTEGER)];
-        let statement = Statement::new(&NEWEST_FIRST, values.map(Into::into));
-        self.page(statement, size, numbered, |it| it.entry.version)
-            .await
+        let statement = Statement::new(&SELECT_ENTRIES_NEWEST_FIRST, values.map(Into::into));
+        self.find_page(statement, size, parse_noted_entry, |noted| {
+            noted.entry.version
+        })
+        .await
     }
 
     /// The stock with which records were created, by their numbers. Leaves out those whose log was
@@ -102,7 +104,8 @@ impl Store {
         if ids.is_empty() {
             return Ok(HashMap::new());
         }
-        let statement = Statement::new(&FIRST_STOCKS, []).rows(ids.iter().map(|id| [id]));
+        let statement =
+            Statement::new(&SELECT_INITIAL_STOCKS, []).bind_rows(ids.iter().map(|id| [id]));
         let read = |row: &Row| Ok((row.unsigned("stock_id")?, row.unsigned("after_stock")?));
         Ok(self.find(statement, read).await?.into_iter().collect())
     }
@@ -113,12 +116,16 @@ impl Transaction {
     pub async fn log_summary(&mut self, stock_id: u64) -> Result<LogSummary, StoreError> {
         let mut summary = LogSummary::default();
         loop {
-            let values = [stock_id, summary.next_version, PAGE].map(Into::into);
+            let values =
+                [stock_id, summary.next_version, ENTRIES_PER_SUMMARY_QUERY].map(Into::into);
             let page = self
-                .find(Statement::new(&OLDEST_FIRST, values), change)
+                .find(
+                    Statement::new(&SELECT_ENTRIES_OLDEST_FIRST, values),
+                    parse_change,
+                )
                 .await?;
             page.iter().for_each(|entry| summary.add(entry));
-            if (page.len() as u64) < PAGE {
+            if (page.len() as u64) < ENTRIES_PER_SUMMARY_QUERY {
                 return Ok(summary);
             }
         }
@@ -126,18 +133,18 @@ impl Transaction {
 }
 
 /// A statement that finds the first entries with these numbers.
-pub(in crate::store) fn in_range(numbers: &Range<u64>, most: usize) -> Statement<'static> {
-    let values = [numbers.start, numbers.end, most as u64];
-    Statement::new(&IN_RANGE, values.map(Into::into))
+pub(in crate::store) fn select_in_range(numbers: &Range<u64>, limit: usize) -> Statement<'static> {
+    let values = [numbers.start, numbers.end, limit as u64];
+    Statement::new(&SELECT_ENTRIES_IN_RANGE, values.map(Into::into))
 }
 
 /// An entry with its number and its time.
-pub(in crate::store) fn numbered(row: &Row) -> Result<NotedEntry, StoreError> {
-    let Entry { change, note, .. } = entry(row)?;
+pub(in crate::store) fn parse_noted_entry(row: &Row) -> Result<NotedEntry, StoreError> {
+    let Entry { change, note, .. } = parse_entry(row)?;
     let created_at = row.time("created_at")?;
     Ok(NotedEntry {
-        id: row.serial()?,
-        created_at: created_at.ok_or_else(|| damaged("created_at", &"NULL"))?,
+        id: row.row_id()?,
+        created_at: created_at.ok_or_else(|| damaged_column("created_at", &"NULL"))?,
         entry: change,
         note,
     })

@@ -15,11 +15,11 @@ use crate::store::db::statement::{Sql, Statement};
 use crate::store::{StoreError, Transaction, customers};
 
 /// How many holds share their statements.
-const AT_ONCE: usize = 500;
+const HOLDS_PER_BATCH: usize = 500;
 
 /// The open and the expired holds of records, if their orders have a limit for the record's
 /// product.
-const LIMITED_HOLDS: Sql = Sql {
+const SELECT_LIMITED_HOLDS: Sql = Sql {
     mysql: "SELECT DISTINCT h.order_id, h.variant_id, c.customer, c.product_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]', product BIGINT PATH '$[1]')) AS k
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_stock) ON h.stock_id = k.wanted
@@ -43,7 +43,7 @@ struct LimitedHold {
 impl Transaction {
     /// `rows` are locked, and still have their old products. `products` has the new product of each
     /// variant.
-    pub(super) async fn pass_on_limits(
+    pub(super) async fn carry_over_limits(
         &mut self,
         rows: &[StockRow],
         products: &HashMap<Id, Id>,
@@ -51,15 +51,15 @@ impl Transaction {
         let records = rows
             .iter()
             .map(|row| [row.record.id, row.record.product_id.get()]);
-        let statement = Statement::new(&LIMITED_HOLDS, []).rows(records);
-        let holds = self.find(statement, limited_hold).await?;
-        for holds in holds.chunks(AT_ONCE) {
+        let statement = Statement::new(&SELECT_LIMITED_HOLDS, []).bind_rows(records);
+        let holds = self.find(statement, parse_limited_hold).await?;
+        for holds in holds.chunks(HOLDS_PER_BATCH) {
             let names: BTreeSet<_> = holds.iter().map(|hold| hold.customer.clone()).collect();
-            let statement = customers::of_customers(&names);
-            let mut known = self.find(statement, customers::customer_row).await?;
+            let statement = customers::select_by_customers(&names);
+            let mut known = self.find(statement, customers::parse_customer_row).await?;
             let stored = known.len();
             for hold in holds {
-                known.extend(limit_for(products[&hold.variant_id], hold, &known));
+                known.extend(limit_row_for(products[&hold.variant_id], hold, &known));
             }
             self.execute_all(customers::insert(&known[stored..]))
                 .await?;
@@ -70,7 +70,7 @@ impl Transaction {
 
 /// The row that gives the hold's order its limit for a new product. `None` if the order already
 /// keeps the same or a smaller limit for that product. `known` has all rows of the customer.
-fn limit_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> Option<CustomerRow> {
+fn limit_row_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> Option<CustomerRow> {
     let of_customer = || known.iter().filter(|row| row.customer == hold.customer);
     let of_order = || of_customer().filter(|row| row.order_id == hold.order_id);
     let kept = |product_id: Id| {
@@ -95,7 +95,7 @@ fn limit_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> Optio
     })
 }
 
-fn limited_hold(row: &Row) -> Result<LimitedHold, StoreError> {
+fn parse_limited_hold(row: &Row) -> Result<LimitedHold, StoreError> {
     Ok(LimitedHold {
         order_id: OrderId::stored(row.string("order_id")?),
         customer: Customer::stored(row.string("customer")?),

@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::time::Instant;
 
-use super::stock_row;
+use super::parse_stock_row;
 use crate::domain::operation::{Id, MAX_INTEGER};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::sku::WithSku;
@@ -15,14 +15,14 @@ use crate::store::db::statement::{Sql, Statement};
 use crate::store::{Filter, Page, PageSize, Store, StoreError, skus};
 
 /// Makes a statement that reads records with their SKUs, from what follows the columns.
-macro_rules! with_skus {
+macro_rules! select_with_skus {
     ($both:literal) => {
-        with_skus!($both, $both)
+        select_with_skus!($both, $both)
     };
     ($mysql:literal, $sqlite:literal) => {
         Sql {
-            mysql: concat!("SELECT ", columns!(), with_skus!(), $mysql),
-            sqlite: concat!("SELECT ", columns!(), with_skus!(), $sqlite),
+            mysql: concat!("SELECT ", record_columns!(), select_with_skus!(), $mysql),
+            sqlite: concat!("SELECT ", record_columns!(), select_with_skus!(), $sqlite),
         }
     };
     () => {
@@ -36,13 +36,13 @@ pub(crate) use self::prefix::PrefixSearch;
 
 /// How many numbers of records one statement of [`Filter::AvailableBelow`] examines. An index of
 /// the available units would have to be written by every order.
-const EXAMINED: u64 = 20_000;
+const IDS_SCANNED_PER_QUERY: u64 = 20_000;
 
-const AVAILABLE_BELOW: Sql = with_skus!(
+const SELECT_LOW_STOCK: Sql = select_with_skus!(
     "FROM product_stocks AS s WHERE available_stock < ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
 );
 
-const IN_WAREHOUSE: Sql = with_skus!(
+const SELECT_LOW_STOCK_IN_WAREHOUSE: Sql = select_with_skus!(
     "FROM product_stocks AS s FORCE INDEX (product_stocks_warehouse)
         WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
     "FROM product_stocks AS s INDEXED BY product_stocks_warehouse
@@ -50,24 +50,25 @@ const IN_WAREHOUSE: Sql = with_skus!(
 );
 
 /// The first record above a number.
-const NEXT: Sql = Sql::same("SELECT id FROM product_stocks WHERE id > ? ORDER BY id LIMIT 1");
+const SELECT_NEXT_RECORD_ID: Sql =
+    Sql::portable("SELECT id FROM product_stocks WHERE id > ? ORDER BY id LIMIT 1");
 
 /// SQLite has no name for the index of the key. The plus sign rules out the primary key.
-const OF_VARIANT: Sql = with_skus!(
+const SELECT_BY_VARIANT: Sql = select_with_skus!(
     "FROM product_stocks AS s FORCE INDEX (product_stocks_key)
         WHERE variant_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?",
     "FROM product_stocks AS s
         WHERE variant_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND +id > ? ORDER BY +id LIMIT ?"
 );
 
-const OF_PRODUCT: Sql = with_skus!(
+const SELECT_BY_PRODUCT: Sql = select_with_skus!(
     "FROM product_stocks AS s FORCE INDEX (product_stocks_product)
         WHERE product_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?",
     "FROM product_stocks AS s INDEXED BY product_stocks_product
         WHERE product_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?"
 );
 
-const OF_VARIANTS: Sql = with_skus!(
+const SELECT_BY_VARIANTS_IN_WAREHOUSE: Sql = select_with_skus!(
     "FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = wanted
         WHERE s.warehouse_id = ? AND s.id > ? ORDER BY s.id LIMIT ?",
@@ -75,7 +76,7 @@ const OF_VARIANTS: Sql = with_skus!(
         WHERE s.warehouse_id = ? AND +s.id > ? ORDER BY +s.id LIMIT ?"
 );
 
-const OF_VARIANTS_ANYWHERE: Sql = with_skus!(
+const SELECT_BY_VARIANTS: Sql = select_with_skus!(
     "FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = wanted
         WHERE s.id > ? ORDER BY s.id LIMIT ?",
@@ -83,14 +84,14 @@ const OF_VARIANTS_ANYWHERE: Sql = with_skus!(
         WHERE +s.id > ? ORDER BY +s.id LIMIT ?"
 );
 
-const RESIDENTS: Sql = Sql::same(concat!(
+const SELECT_RESIDENT_RECORDS: Sql = Sql::portable(concat!(
     "SELECT ",
-    columns!(),
+    record_columns!(),
     "FROM product_stocks AS s WHERE resident_epoch IS NOT NULL AND id > ? ORDER BY id LIMIT ?"
 ));
 
 /// Each SKU has a record, so the table of SKUs has no further ids.
-const USES_IDS: Sql = Sql::same(
+const SELECT_ANY_ID_IN_RANGE: Sql = Sql::portable(
     "SELECT 1 AS used FROM product_stocks WHERE variant_id >= ? AND variant_id < ?
     UNION ALL SELECT 1 FROM product_stocks WHERE product_id >= ? AND product_id < ?
     LIMIT 1",
@@ -133,14 +134,19 @@ impl Store {
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
         let mut after = after.unwrap_or(0);
         let examined = match search.filter {
-            // A search for low stock normally scans `EXAMINED` records per query, because matches
-            // may be rare. If `units` exceeds every possible stock, all records match and the page
-            // fills at once, so the scan needs no limit.
+            // A search for low stock normally scans `IDS_SCANNED_PER_QUERY` records per query,
+            // because matches may be rare. If `units` exceeds every possible stock, all
+            // records match and the page fills at once, so the scan needs no limit.
             Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
-            Filter::AvailableBelow(_) => EXAMINED,
+            Filter::AvailableBelow(_) => IDS_SCANNED_PER_QUERY,
             _ => {
                 return self
-                    .page(statement(search).bind(after), size, record, number)
+                    .find_page(
+                        search_statement(search).bind(after),
+                        size,
+                        parse_record_with_sku,
+                        record_id,
+                    )
                     .await;
             }
         };
@@ -148,12 +154,18 @@ impl Store {
         loop {
             let last = after.saturating_add(examined);
             let missing = u64::from(size.get()) + 1 - found.len() as u64;
-            let statement = statement(search).bind(after).bind(last).bind(missing);
-            found.extend(self.find(statement, record).await?);
+            let statement = search_statement(search)
+                .bind(after)
+                .bind(last)
+                .bind(missing);
+            found.extend(self.find(statement, parse_record_with_sku).await?);
             if found.len() > size.get() as usize || last == u64::MAX {
-                return Ok(Page::new(found, size, number));
+                return Ok(Page::new(found, size, record_id));
             }
-            let next = self.find(Statement::new(&NEXT, [last.into()]), Row::serial);
+            let next = self.find(
+                Statement::new(&SELECT_NEXT_RECORD_ID, [last.into()]),
+                Row::row_id,
+            );
             let next = next.await?.pop().map(|id| id - 1);
             let is_late = search.until.is_some_and(|until| Instant::now() >= until);
             match next {
@@ -172,8 +184,9 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
-        let statement = of_variants(variant_ids, warehouse_id).bind(after.unwrap_or(0));
-        self.page(statement, size, record, number).await
+        let statement = select_by_variants(variant_ids, warehouse_id).bind(after.unwrap_or(0));
+        self.find_page(statement, size, parse_record_with_sku, record_id)
+            .await
     }
 
     /// A page of resident records, by number. The cursor is the number of the last record.
@@ -182,52 +195,56 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<StockRow>, StoreError> {
-        let statement = Statement::new(&RESIDENTS, [after.unwrap_or(0).into()]);
-        self.page(statement, size, stock_row, |row| row.record.id)
+        let statement = Statement::new(&SELECT_RESIDENT_RECORDS, [after.unwrap_or(0).into()]);
+        self.find_page(statement, size, parse_stock_row, |row| row.record.id)
             .await
     }
 
     /// Whether a variant or a product has one of these ids.
     pub(crate) async fn uses_ids(&self, ids: &Range<u64>) -> Result<bool, StoreError> {
         let values = [ids.start, ids.end, ids.start, ids.end].map(Into::into);
-        let found = self.find(Statement::new(&USES_IDS, values), |_| Ok(()));
+        let found = self.find(Statement::new(&SELECT_ANY_ID_IN_RANGE, values), |_| Ok(()));
         Ok(!found.await?.is_empty())
     }
 }
 
-fn statement(search: &Search<'_>) -> Statement<'static> {
+fn search_statement(search: &Search<'_>) -> Statement<'static> {
     let warehouse_id = search.warehouse_id.map(Id::get);
     let narrowed = |sql, value: u64| Statement::new(sql, [value.into(), warehouse_id.into()]);
     match search.filter {
-        Filter::AvailableBelow(units) if warehouse_id.is_some() => narrowed(&IN_WAREHOUSE, *units),
-        Filter::AvailableBelow(units) => Statement::new(&AVAILABLE_BELOW, [(*units).into()]),
-        Filter::Variant(id) => narrowed(&OF_VARIANT, id.get()),
-        Filter::Product(id) => narrowed(&OF_PRODUCT, id.get()),
+        Filter::AvailableBelow(units) if warehouse_id.is_some() => {
+            narrowed(&SELECT_LOW_STOCK_IN_WAREHOUSE, *units)
+        }
+        Filter::AvailableBelow(units) => Statement::new(&SELECT_LOW_STOCK, [(*units).into()]),
+        Filter::Variant(id) => narrowed(&SELECT_BY_VARIANT, id.get()),
+        Filter::Product(id) => narrowed(&SELECT_BY_PRODUCT, id.get()),
         Filter::Variants {
             variant_ids,
             warehouse_id,
-        } => of_variants(variant_ids, Some(*warehouse_id)),
+        } => select_by_variants(variant_ids, Some(*warehouse_id)),
     }
 }
 
-fn of_variants(variant_ids: &[Id], warehouse_id: Option<Id>) -> Statement<'static> {
+fn select_by_variants(variant_ids: &[Id], warehouse_id: Option<Id>) -> Statement<'static> {
     // Remove duplicates, so that a variant that is named twice is listed once.
     let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
     ids.sort_unstable();
     ids.dedup();
     match warehouse_id {
-        Some(id) => Statement::new(&OF_VARIANTS, []).rows(ids).bind(id.get()),
-        None => Statement::new(&OF_VARIANTS_ANYWHERE, []).rows(ids),
+        Some(id) => Statement::new(&SELECT_BY_VARIANTS_IN_WAREHOUSE, [])
+            .bind_rows(ids)
+            .bind(id.get()),
+        None => Statement::new(&SELECT_BY_VARIANTS, []).bind_rows(ids),
     }
 }
 
-fn record(row: &Row) -> Result<WithSku<StockRecord>, StoreError> {
+fn parse_record_with_sku(row: &Row) -> Result<WithSku<StockRecord>, StoreError> {
     Ok(WithSku {
-        item: stock_row(row)?.record,
-        sku: skus::sku(row)?,
+        item: parse_stock_row(row)?.record,
+        sku: skus::parse_sku(row)?,
     })
 }
 
-fn number(found: &WithSku<StockRecord>) -> u64 {
+fn record_id(found: &WithSku<StockRecord>) -> u64 {
     found.item.id
 }

@@ -7,7 +7,7 @@ use crate::domain::record::{RowWrite, StockRow};
 use crate::store::db::statement::{Sql, Statement, Value};
 use crate::store::{StoreError, Transaction};
 
-const INSERT: Sql = Sql {
+const INSERT_RECORDS: Sql = Sql {
     mysql: "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock)
         SELECT product_id, variant_id, warehouse_id, units, units FROM JSON_TABLE(?, '$[*]' COLUMNS (
             product_id BIGINT PATH '$[0]', variant_id BIGINT PATH '$[1]', warehouse_id BIGINT PATH '$[2]',
@@ -18,7 +18,7 @@ const INSERT: Sql = Sql {
 
 /// Writes a row over the version and the fence that were read. For a single row, a good deal faster
 /// than a set of one.
-const WRITE_ROW: Sql = Sql {
+const UPDATE_RECORD: Sql = Sql {
     mysql: "UPDATE product_stocks SET stock = ?, available_stock = ?, locked_stock = ?, reserved_stock = ?,
             version = ?, fence = ?, held_locked = ?, held_reserved = ?, resident_epoch = ?, resident_sequence = ?,
             updated_at = UTC_TIMESTAMP(6)
@@ -30,7 +30,7 @@ const WRITE_ROW: Sql = Sql {
 };
 
 /// Writes rows over the versions and the fences that were read.
-const WRITE_ROWS: Sql = Sql {
+const UPDATE_RECORDS: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (stock BIGINT PATH '$[0]', available BIGINT PATH '$[1]',
             locked BIGINT PATH '$[2]', reserved BIGINT PATH '$[3]', version BIGINT PATH '$[4]',
             fence BIGINT PATH '$[5]', held_locked BIGINT PATH '$[6]', held_reserved BIGINT PATH '$[7]',
@@ -51,7 +51,7 @@ const WRITE_ROWS: Sql = Sql {
 };
 
 /// Notes up to which version the logs of records are pruned.
-const NOTE_PRUNED: Sql = Sql {
+const UPDATE_PRUNED_VERSIONS: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]', version BIGINT PATH '$[1]')) AS n
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = n.id
         SET s.pruned_version = GREATEST(s.pruned_version, n.version)",
@@ -86,28 +86,30 @@ pub(in crate::store) fn insert(rows: &[NewRow]) -> Option<Statement<'static>> {
             row.stock.get(),
         ]
     });
-    (!rows.is_empty()).then(|| Statement::new(&INSERT, []).rows(values))
+    (!rows.is_empty()).then(|| Statement::new(&INSERT_RECORDS, []).bind_rows(values))
 }
 
 /// A statement that makes these updates, if there are any.
 pub(in crate::store) fn update(writes: &[RowWrite]) -> Option<Statement<'static>> {
     let statement = match writes {
         [] => return None,
-        [write] => Statement::new(&WRITE_ROW, of_write(write)),
-        writes => Statement::new(&WRITE_ROWS, []).rows(writes.iter().map(of_write)),
+        [write] => Statement::new(&UPDATE_RECORD, update_values(write)),
+        writes => Statement::new(&UPDATE_RECORDS, []).bind_rows(writes.iter().map(update_values)),
     };
     Some(statement.must_write(writes.len()))
 }
 
 /// A statement that notes pruned logs. Each record has its number and the last pruned version. They
 /// are sorted by key, like all writers lock them.
-pub(in crate::store) fn note_pruned(versions: BTreeMap<StockKey, [u64; 2]>) -> Statement<'static> {
-    Statement::new(&NOTE_PRUNED, []).rows(versions.into_values())
+pub(in crate::store) fn update_pruned_versions(
+    versions: BTreeMap<StockKey, [u64; 2]>,
+) -> Statement<'static> {
+    Statement::new(&UPDATE_PRUNED_VERSIONS, []).bind_rows(versions.into_values())
 }
 
 /// What is written over a row: its new values, then its number and the version and the fence that
 /// were read.
-fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
+fn update_values(write: &RowWrite) -> [Value<'static>; 13] {
     let StockRow {
         record,
         fence,

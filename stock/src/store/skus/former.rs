@@ -9,13 +9,16 @@ use crate::store::conflict::Cause;
 use crate::store::db::statement::{Hex, Sql, Statement, unhex};
 use crate::store::{Store, StoreError, Transaction};
 
-const RENAME: Sql = Sql::same("UPDATE stock_skus SET sku = ? WHERE sku = ? AND variant_id = ?");
+const RENAME_SKU: Sql =
+    Sql::portable("UPDATE stock_skus SET sku = ? WHERE sku = ? AND variant_id = ?");
 
-const INSERT: Sql = Sql::same("INSERT INTO stock_former_skus (sku, variant_id) VALUES (?, ?)");
+const INSERT_FORMER_SKU: Sql =
+    Sql::portable("INSERT INTO stock_former_skus (sku, variant_id) VALUES (?, ?)");
 
-const DELETE: Sql = Sql::same("DELETE FROM stock_former_skus WHERE sku = ? AND variant_id = ?");
+const DELETE_FORMER_SKU: Sql =
+    Sql::portable("DELETE FROM stock_former_skus WHERE sku = ? AND variant_id = ?");
 
-const ANY_OF: Sql = Sql {
+const SELECT_ANY_FORMER_SKU: Sql = Sql {
     mysql: concat!("SELECT variant_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(256) CHARACTER SET ascii PATH '$[0]')) AS listed
         STRAIGHT_JOIN stock_former_skus FORCE INDEX (PRIMARY) ON sku = ", unhex!(utf8, "wanted"), " LIMIT 1"),
@@ -43,13 +46,13 @@ impl Transaction {
     async fn rename(&mut self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
         let from = present.sku.as_str();
         let variant_id = present.variant_id.get();
-        let rename = Statement::new(&RENAME, [to.as_str().into(), from.into()]);
+        let rename = Statement::new(&RENAME_SKU, [to.as_str().into(), from.into()]);
         self.execute_all([
             rename.bind(variant_id).must_write(1),
-            Statement::new(&INSERT, [from.into(), variant_id.into()]),
+            Statement::new(&INSERT_FORMER_SKU, [from.into(), variant_id.into()]),
             // Remove the new SKU from the list of SKUs that the variant had earlier. It is in that
             // list if a rename is undone, as in A to B to A.
-            Statement::new(&DELETE, [to.as_str().into(), variant_id.into()]),
+            Statement::new(&DELETE_FORMER_SKU, [to.as_str().into(), variant_id.into()]),
         ])
         .await?;
         self.reject_former_skus(&[to]).await
@@ -65,7 +68,7 @@ impl Transaction {
             return Ok(());
         }
         let skus = skus.iter().map(|sku| [Hex(sku.as_str())]);
-        let statement = Statement::new(&ANY_OF, []).rows(skus);
+        let statement = Statement::new(&SELECT_ANY_FORMER_SKU, []).bind_rows(skus);
         if self.find(statement, |_| Ok(())).await?.is_empty() {
             return Ok(());
         }

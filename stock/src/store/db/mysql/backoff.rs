@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use crate::store::StoreError;
 
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(60);
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub(super) struct Backoff {
@@ -25,7 +25,7 @@ impl Backoff {
         Self {
             usual,
             pause: usual,
-            next: FIRST_BACKOFF,
+            next: MIN_BACKOFF,
         }
     }
 
@@ -34,12 +34,12 @@ impl Backoff {
     }
 
     /// Takes in the error of a check, or `None` after a success.
-    pub(super) fn note(&mut self, error: Option<&StoreError>) {
+    pub(super) fn note_result(&mut self, error: Option<&StoreError>) {
         match error {
             None => *self = Self::new(self.usual),
-            Some(error) if is_rejection(error) => {
+            Some(error) if is_permanent_rejection(error) => {
                 self.pause = self.next;
-                self.next = LONGEST_BACKOFF.min(2 * self.next);
+                self.next = MAX_BACKOFF.min(2 * self.next);
             }
             Some(_) => self.pause = self.usual,
         }
@@ -47,7 +47,7 @@ impl Backoff {
 }
 
 /// Whether the host responds, and the error lasts until an operator changes a setting.
-pub(super) fn is_rejection(error: &StoreError) -> bool {
+pub(super) fn is_permanent_rejection(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(error) => match &**error {
             // Count `InvalidData` as a rejection, because rustls reports a failed TLS handshake
@@ -70,7 +70,7 @@ mod tests {
         let rejected = error(ErrorKind::InvalidData);
         let mut backoff = Backoff::new(Duration::ZERO);
         let mut seconds_after = |error: Option<&StoreError>| {
-            backoff.note(error);
+            backoff.note_result(error);
             backoff.pause().as_secs()
         };
         let pauses = [Some(&rejected); 8].map(&mut seconds_after);

@@ -10,8 +10,8 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 
 use super::{server, status, topology};
-use crate::store::db::setbacks::Setbacks;
-use crate::store::db::timeout::within;
+use crate::store::db::setbacks::DataLossSignal;
+use crate::store::db::timeout::with_timeout;
 use crate::store::{Access, StoreError, Writers};
 use crate::timing::{QUEUED_LOCK_TIMEOUT, SHARED_LOCK_TIMEOUT};
 
@@ -20,18 +20,18 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a session is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum Purpose {
+pub(super) enum PoolPurpose {
     /// No statement commits by itself, even if the server has ended its transaction.
     Transactions,
     #[default]
     SingleStatements,
 }
 
-impl Purpose {
+impl PoolPurpose {
     pub(super) const ALL: [Self; 2] = [Self::Transactions, Self::SingleStatements];
 
     /// Its number of connections. Transactions that wait for rows leave half of them to reads.
-    pub(super) fn share(self, access: Access) -> u32 {
+    pub(super) fn pool_size(self, access: Access) -> u32 {
         let half = access.connections / 2;
         match self {
             Self::Transactions => half.max(1),
@@ -42,7 +42,7 @@ impl Purpose {
 
 /// Whether a session may write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum Mode {
+pub(super) enum AccessMode {
     #[default]
     ReadWrite,
     /// For a replica, which would accept the writes of an administrator.
@@ -51,22 +51,22 @@ pub(super) enum Mode {
 
 /// The settings of a session.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Setup {
+pub(super) struct SessionSetup {
     pub(super) access: Access,
-    pub(super) purpose: Purpose,
-    pub(super) mode: Mode,
+    pub(super) purpose: PoolPurpose,
+    pub(super) mode: AccessMode,
     /// The host in the URL. It tells a server from its copy, which has the same name.
     pub(super) host: String,
     /// Is told which server each connection leads to.
-    pub(super) setbacks: Setbacks,
+    pub(super) data_loss: DataLossSignal,
 }
 
-impl Setup {
+impl SessionSetup {
     pub(super) async fn connect(
         &self,
         options: &MySqlConnectOptions,
     ) -> Result<MySqlConnection, StoreError> {
-        let connected = within(CONNECT_TIMEOUT, async {
+        let connected = with_timeout(CONNECT_TIMEOUT, async {
             let mut connection = MySqlConnection::connect_with(options).await?;
             self.prepare(&mut connection).await?;
             Ok(connection)
@@ -76,7 +76,7 @@ impl Setup {
 
     /// `wait_timeout`: after this time of silence the server ends a session. So a process that is
     /// stopped in the middle of a transaction keeps its rows little longer than a lease.
-    pub(super) fn silence(&self) -> Duration {
+    pub(super) fn wait_timeout(&self) -> Duration {
         Duration::from_secs(self.access.lease.as_secs() + 1)
     }
 
@@ -89,9 +89,10 @@ impl Setup {
         let text = format!(
             "{}; SHOW VARIABLES WHERE Variable_name IN \
              ('log_bin', 'binlog_format', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'server_id')",
-            self.settings()
+            self.settings_sql()
         );
-        let variables = topology::variables(&connection.fetch_all(AssertSqlSafe(text)).await?)?;
+        let variables =
+            topology::parse_variables(&connection.fetch_all(AssertSqlSafe(text)).await?)?;
         let is = |name: &str, value: &str| variables.get(name).is_some_and(|found| found == value);
         if is("wsrep_on", "ON") {
             // On Galera, make each statement wait for the commits of the other nodes first, so that
@@ -99,7 +100,7 @@ impl Setup {
             connection.execute("SET wsrep_sync_wait = 7").await?;
         } else {
             let name = status::server_name(&variables);
-            self.setbacks
+            self.data_loss
                 .note_server(format!("{name} at {}", self.host));
         }
         if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
@@ -108,23 +109,23 @@ impl Setup {
             connection
                 .execute("SET binlog_format = 'ROW'")
                 .await
-                .map_err(|error| server::wrong_binlog_format(&error))?;
+                .map_err(|error| server::binlog_format_error(&error))?;
         }
         Ok(())
     }
 
-    fn settings(&self) -> String {
+    fn settings_sql(&self) -> String {
         let lock_wait = match self.access.writers {
             Writers::Queue => QUEUED_LOCK_TIMEOUT.as_secs(),
             Writers::HoldLeases => SHARED_LOCK_TIMEOUT.as_secs(),
         };
         let table_wait = QUEUED_LOCK_TIMEOUT.as_secs();
         let mode = match self.mode {
-            Mode::ReadWrite => "READ WRITE",
-            Mode::ReadOnly => "READ ONLY",
+            AccessMode::ReadWrite => "READ WRITE",
+            AccessMode::ReadOnly => "READ ONLY",
         };
-        let autocommit = u8::from(self.purpose == Purpose::SingleStatements);
-        let silence = self.silence().as_secs();
+        let autocommit = u8::from(self.purpose == PoolPurpose::SingleStatements);
+        let wait_timeout = self.wait_timeout().as_secs();
         // Set everything that the store relies on, whatever the server's defaults are:
         // - READ COMMITTED keeps a locking read from blocking the insert of new records.
         // - `lc_messages` selects English, because some errors differ only in their text.
@@ -138,7 +139,7 @@ impl Setup {
              SET NAMES utf8mb4, time_zone = '+00:00', lc_messages = 'en_US', \
              autocommit = {autocommit}, completion_type = 0, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', \
              unique_checks = 1, sql_safe_updates = 0, sql_big_selects = 1, sql_select_limit = 18446744073709551615, \
-             wait_timeout = {silence}, lock_wait_timeout = {table_wait}, innodb_lock_wait_timeout = {lock_wait} \
+             wait_timeout = {wait_timeout}, lock_wait_timeout = {table_wait}, innodb_lock_wait_timeout = {lock_wait} \
              /*M! , check_constraint_checks = 1 */"
         )
     }
@@ -146,7 +147,7 @@ impl Setup {
 
 /// A connection outside of the pools. The caller closes it.
 pub(super) async fn connect(options: &MySqlConnectOptions) -> Result<MySqlConnection, StoreError> {
-    Setup::default()
+    SessionSetup::default()
         .connect(&with_current_certificates(options))
         .await
 }
@@ -162,7 +163,7 @@ pub(super) fn with_current_certificates(options: &MySqlConnectOptions) -> MySqlC
 ///
 /// The driver tries the addresses of a host name one after another. If the first one is silent, it
 /// gets no further in time. Then all addresses are tried at once.
-pub(super) async fn reach(
+pub(super) async fn connect_to_any_address(
     options: &MySqlConnectOptions,
 ) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {
     let error = match connect(options).await {

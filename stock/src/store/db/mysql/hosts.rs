@@ -18,47 +18,51 @@ use metrics::gauge;
 use sqlx::mysql::MySqlConnectOptions;
 use tokio::sync::watch;
 
-use self::choice::{Choice, Chooser};
-use self::doubt::{DEMOTE, Doubt, advice};
-use self::host::Check;
+use self::choice::{HostChoice, HostChooser};
+use self::doubt::{DEMOTE_ADVICE, DistrustReason, operator_advice};
+use self::host::CheckResult;
 use self::monitor::Monitor;
-use super::Chosen;
-use super::connect::Mode;
-use super::pool::Link;
-use crate::store::db::commits::Commits;
-use crate::store::db::setbacks::Setbacks;
-use crate::store::db::url::{MySqlUrl, address};
+use super::ChosenHost;
+use super::connect::AccessMode;
+use super::pool::HostPools;
+use crate::store::db::commits::CommitTracker;
+use crate::store::db::setbacks::DataLossSignal;
+use crate::store::db::url::{MySqlUrl, host_label};
 use crate::store::{Access, StoreError};
 
 /// The hosts of a URL.
-pub(super) struct Hosts {
-    pools: Pools,
+pub(super) struct HostFollower {
+    pools: PoolFactory,
     monitors: Vec<Monitor>,
-    chooser: Chooser,
-    chosen: watch::Sender<Chosen>,
+    chooser: HostChooser,
+    chosen: watch::Sender<ChosenHost>,
 }
 
-impl Hosts {
+impl HostFollower {
     /// Checks each host once. Fails if none can be used.
     pub(super) async fn open(
         url: &MySqlUrl,
         access: Access,
-        setbacks: Setbacks,
+        data_loss: DataLossSignal,
     ) -> Result<Self, StoreError> {
         let hosts = url.hosts();
         let monitors = hosts.iter().cloned().enumerate().map(Monitor::new);
         let mut monitors: Vec<_> = monitors.collect();
         let reports = join_all(monitors.iter_mut().map(|monitor| monitor.check(&[]))).await;
         let checks = reports.iter().cloned();
-        let chooser = Chooser::new(checks.map(|it| it.map_or(Check::Failed, Check::Responded)));
+        let chooser = HostChooser::new(
+            checks.map(|report| report.map_or(CheckResult::Failed, CheckResult::Responded)),
+        );
         let Some(choice) = chooser.choice() else {
             let error = reports.into_iter().find_map(Result::err);
-            return Err(error.unwrap_or_else(|| unavailable("no Galera node is synced".into())));
+            return Err(
+                error.unwrap_or_else(|| unavailable_error("no Galera node is synced".into()))
+            );
         };
-        let pools = Pools {
+        let pools = PoolFactory {
             hosts,
             access,
-            setbacks,
+            data_loss,
         };
         Ok(Self {
             chosen: watch::Sender::new(pools.open(choice)),
@@ -68,49 +72,50 @@ impl Hosts {
         })
     }
 
-    pub(super) fn chosen(&self) -> watch::Receiver<Chosen> {
+    pub(super) fn chosen(&self) -> watch::Receiver<ChosenHost> {
         self.chosen.subscribe()
     }
 
     /// Runs until the task is aborted. A silent host does not delay the checks of the others.
-    pub(super) async fn follow(mut self, commits: Commits) {
+    pub(super) async fn follow(mut self, commits: CommitTracker) {
         let monitors = std::mem::take(&mut self.monitors).into_iter();
-        let checks = monitors.map(|monitor| monitor.check_later(self.chooser.wanted()));
+        let checks =
+            monitors.map(|monitor| monitor.check_after_pause(self.chooser.wanted_entries()));
         let mut checks: FuturesUnordered<_> = checks.collect();
         while let Some((monitor, check)) = checks.next().await {
             let before = self.chooser.choice().cloned();
-            let known = self.chooser.doubts();
+            let known = self.chooser.distrusted_writers();
             self.chooser.note_commits(commits.take_recent());
-            self.chooser.note(monitor.host, check);
-            self.tell_operator(&known);
-            self.move_from(before.as_ref());
-            checks.push(monitor.check_later(self.chooser.wanted()));
+            self.chooser.note_check(monitor.host, check);
+            self.report_distrusted_writers(&known);
+            self.switch_if_changed(before.as_ref());
+            checks.push(monitor.check_after_pause(self.chooser.wanted_entries()));
         }
     }
 
     /// Sets the gauge of primaries, and logs why a writable host is not used, unless that reason is
     /// `known`.
-    fn tell_operator(&self, known: &[(usize, Doubt)]) {
-        let primaries = u32::try_from(self.chooser.primaries()).unwrap_or(u32::MAX);
+    fn report_distrusted_writers(&self, known: &[(usize, DistrustReason)]) {
+        let primaries = u32::try_from(self.chooser.primary_count()).unwrap_or(u32::MAX);
         gauge!("stock_database_primaries").set(primaries);
-        let doubts = self.chooser.doubts().into_iter();
-        let is_tie = matches!(self.chooser.choice(), Some(Choice::Neither(_)));
-        for (host, doubt) in doubts.filter(|doubt| !known.contains(doubt)) {
+        let distrusted = self.chooser.distrusted_writers().into_iter();
+        let is_tie = matches!(self.chooser.choice(), Some(HostChoice::Neither(_)));
+        for (host, reason) in distrusted.filter(|reason| !known.contains(reason)) {
             // A tie has a message of its own.
-            if is_tie && doubt == Doubt::OtherHostMayWrite {
+            if is_tie && reason == DistrustReason::OtherHostMayWrite {
                 continue;
             }
             tracing::warn!(
-                host = address(&self.pools.hosts[host]),
-                reason = %doubt,
+                host = host_label(&self.pools.hosts[host]),
+                reason = %reason,
                 "a second host takes writes, but this instance will not use it. {}",
-                advice(primaries)
+                operator_advice(primaries)
             );
         }
     }
 
     /// Moves the connections if the choice has changed.
-    fn move_from(&mut self, before: Option<&Choice>) {
+    fn switch_if_changed(&mut self, before: Option<&HostChoice>) {
         let choice = self.chooser.choice();
         let Some(choice) = choice.filter(|choice| Some(*choice) != before) else {
             return;
@@ -123,7 +128,7 @@ impl Hosts {
         // in sync with its cluster. Otherwise abort them.
         let is_healthy = matches!(
             (before, choice),
-            (Some(Choice::Writer { host, .. }), Choice::Writer { host: next, .. })
+            (Some(HostChoice::Writer { host, .. }), HostChoice::Writer { host: next, .. })
                 if host == next || self.chooser.is_synced_writer(*host)
         );
         if !is_healthy {
@@ -134,48 +139,52 @@ impl Hosts {
 }
 
 /// What is needed to open the pools of any host.
-struct Pools {
+struct PoolFactory {
     hosts: Vec<MySqlConnectOptions>,
     access: Access,
-    setbacks: Setbacks,
+    data_loss: DataLossSignal,
 }
 
-impl Pools {
-    fn open(&self, choice: &Choice) -> Chosen {
+impl PoolFactory {
+    fn open(&self, choice: &HostChoice) -> ChosenHost {
         let (options, status, mode) = match choice {
-            Choice::Writer { host, status } => (&self.hosts[*host], status, Mode::ReadWrite),
-            Choice::Reader { host, status } => (&self.hosts[*host], status, Mode::ReadOnly),
-            Choice::Neither(hosts) => {
-                let [first, second] = hosts.map(|host| address(&self.hosts[host]));
+            HostChoice::Writer { host, status } => {
+                (&self.hosts[*host], status, AccessMode::ReadWrite)
+            }
+            HostChoice::Reader { host, status } => {
+                (&self.hosts[*host], status, AccessMode::ReadOnly)
+            }
+            HostChoice::Neither(hosts) => {
+                let [first, second] = hosts.map(|host| host_label(&self.hosts[host]));
                 let reason = format!(
                     "{first} and {second} both take writes, so this instance will use neither; \
-                     find out which one is the replica or is outdated, and {DEMOTE}"
+                     find out which one is the replica or is outdated, and {DEMOTE_ADVICE}"
                 );
                 tracing::error!("{reason}");
-                return Err(unavailable(reason));
+                return Err(unavailable_error(reason));
             }
         };
-        let host = address(options);
+        let host = host_label(options);
         match mode {
-            Mode::ReadWrite => tracing::info!(host, "sending writes to this database host"),
-            Mode::ReadOnly => {
+            AccessMode::ReadWrite => tracing::info!(host, "sending writes to this database host"),
+            AccessMode::ReadOnly => {
                 tracing::warn!(
                     host,
                     "no database host takes writes; this instance is only reading"
                 );
             }
         }
-        Ok(Link::new(
+        Ok(HostPools::new(
             options,
             status,
             self.access,
             mode,
-            &self.setbacks,
+            &self.data_loss,
         ))
     }
 }
 
-fn unavailable(reason: String) -> StoreError {
+fn unavailable_error(reason: String) -> StoreError {
     // Wrap the text in `InvalidArgument`, because only this sqlx error shows its text unchanged.
     StoreError::Unavailable(Arc::new(sqlx::Error::InvalidArgument(reason)))
 }

@@ -7,24 +7,26 @@ use sqlx::Connection as _;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
 use tokio_util::sync::CancellationToken;
 
-use super::connect::{CONNECT_TIMEOUT, Mode, Purpose, Setup, with_current_certificates};
-use super::status::Status;
-use crate::store::db::rejections::{Latest, Rejections};
-use crate::store::db::setbacks::Setbacks;
-use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
-use crate::store::db::url::address;
+use super::connect::{
+    AccessMode, CONNECT_TIMEOUT, PoolPurpose, SessionSetup, with_current_certificates,
+};
+use super::status::ServerStatus;
+use crate::store::db::rejections::{LastEventTime, LastRejection};
+use crate::store::db::setbacks::DataLossSignal;
+use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
+use crate::store::db::url::host_label;
 use crate::store::{Access, StoreError};
 
 /// A connection that was used within this time is not tested. If it is closed all the same, its
 /// session replaces it.
-pub(super) const TRUSTED: Duration = Duration::from_secs(1);
+pub(super) const MAX_IDLE_WITHOUT_PING: Duration = Duration::from_secs(1);
 
 /// All connections to one host. They are made when they are needed.
 #[derive(Debug, Clone)]
-pub(super) struct Link {
+pub(super) struct HostPools {
     transactions: Connections,
     reads: Connections,
-    /// See [`Status::identity`].
+    /// See [`ServerStatus::identity`].
     pub(super) identity: String,
 }
 
@@ -32,32 +34,32 @@ pub(super) struct Link {
 #[derive(Debug, Clone)]
 pub(in crate::store) struct Connections {
     pub(super) pool: MySqlPool,
-    pub(in crate::store::db) rejections: Rejections,
-    setup: Setup,
+    pub(in crate::store::db) last_rejection: LastRejection,
+    setup: SessionSetup,
     abandoned: CancellationToken,
 }
 
-impl Link {
+impl HostPools {
     pub(super) fn new(
         options: &MySqlConnectOptions,
-        status: &Status,
+        status: &ServerStatus,
         access: Access,
-        mode: Mode,
-        setbacks: &Setbacks,
+        mode: AccessMode,
+        data_loss: &DataLossSignal,
     ) -> Self {
-        let rejections = Rejections::default();
+        let last_rejection = LastRejection::default();
         let abandoned = CancellationToken::new();
-        let [transactions, reads] = Purpose::ALL.map(|purpose| {
-            let setup = Setup {
+        let [transactions, reads] = PoolPurpose::ALL.map(|purpose| {
+            let setup = SessionSetup {
                 access,
                 purpose,
                 mode,
-                host: address(options),
-                setbacks: setbacks.clone(),
+                host: host_label(options),
+                data_loss: data_loss.clone(),
             };
             Connections {
-                pool: pool(options, setup.clone(), rejections.clone()),
-                rejections: rejections.clone(),
+                pool: new_pool(options, setup.clone(), last_rejection.clone()),
+                last_rejection: last_rejection.clone(),
                 setup,
                 abandoned: abandoned.clone(),
             }
@@ -69,10 +71,10 @@ impl Link {
         }
     }
 
-    pub(super) fn connections(&self, purpose: Purpose) -> &Connections {
+    pub(super) fn connections(&self, purpose: PoolPurpose) -> &Connections {
         match purpose {
-            Purpose::Transactions => &self.transactions,
-            Purpose::SingleStatements => &self.reads,
+            PoolPurpose::Transactions => &self.transactions,
+            PoolPurpose::SingleStatements => &self.reads,
         }
     }
 
@@ -102,15 +104,17 @@ impl Link {
 
 impl Connections {
     /// Opens a connection that can take the place of a broken one.
-    pub(in crate::store::db) async fn replacement(&self) -> Result<MySqlConnection, StoreError> {
+    pub(in crate::store::db) async fn open_replacement(
+        &self,
+    ) -> Result<MySqlConnection, StoreError> {
         self.setup.connect(&self.pool.connect_options()).await
     }
 
     /// Opens a connection outside of the pool, for single statements. The caller closes it.
-    pub(super) async fn separate(&self) -> Result<MySqlConnection, StoreError> {
-        let setup = Setup {
+    pub(super) async fn connect_unpooled(&self) -> Result<MySqlConnection, StoreError> {
+        let setup = SessionSetup {
             mode: self.setup.mode,
-            ..Setup::default()
+            ..SessionSetup::default()
         };
         setup.connect(&self.pool.connect_options()).await
     }
@@ -126,19 +130,19 @@ impl Connections {
     }
 }
 
-pub(super) fn pool(
+pub(super) fn new_pool(
     options: &MySqlConnectOptions,
-    setup: Setup,
-    Rejections(last_rejection): Rejections,
+    setup: SessionSetup,
+    LastRejection(last_rejection): LastRejection,
 ) -> MySqlPool {
-    let silence = setup.silence();
-    let last_release = Latest::default();
-    let last_failed_ping = Latest::default();
+    let wait_timeout = setup.wait_timeout();
+    let last_release = LastEventTime::default();
+    let last_failed_ping = LastEventTime::default();
     MySqlPoolOptions::new()
-        .max_connections(setup.purpose.share(setup.access))
+        .max_connections(setup.purpose.pool_size(setup.access))
         .acquire_timeout(CONNECT_TIMEOUT)
         // Close idle connections before the server's `wait_timeout` does.
-        .idle_timeout(silence / 2)
+        .idle_timeout(wait_timeout / 2)
         .test_before_acquire(false)
         .after_release({
             let last_release = last_release.clone();
@@ -151,16 +155,16 @@ pub(super) fn pool(
             // Ping a connection before handing it out, unless both the connection and the pool were
             // used recently. `idle_for` alone cannot show that, because sqlx resets it each time it
             // checks the idle timeout. After a failed ping, ping every connection for the duration
-            // `silence`, because other broken connections can stay in the pool that long.
-            let is_trusted = used.idle_for < TRUSTED
-                && last_release.is_within(TRUSTED)
-                && !last_failed_ping.is_within(silence);
+            // `wait_timeout`, because other broken connections can stay in the pool that long.
+            let is_trusted = used.idle_for < MAX_IDLE_WITHOUT_PING
+                && last_release.is_within(MAX_IDLE_WITHOUT_PING)
+                && !last_failed_ping.is_within(wait_timeout);
             let is_rejected = last_rejection.is_within(used.age);
             let last_failed_ping = last_failed_ping.clone();
             Box::pin(async move {
                 Ok(!is_rejected
                     && (is_trusted
-                        || within(PING_TIMEOUT, connection.ping())
+                        || with_timeout(PING_TIMEOUT, connection.ping())
                             .await
                             .inspect_err(|_| last_failed_ping.set())
                             .is_ok()))

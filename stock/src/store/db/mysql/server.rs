@@ -4,31 +4,31 @@ use sqlx::mysql::MySqlPool;
 use sqlx::{Connection as _, Row as _};
 
 use crate::store::StoreError;
-use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
+use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
 
 /// Servers that can skip locked rows and unpack JSON.
-const NEEDED: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
-const MYSQL: (u32, u32, u32) = (8, 0, 13);
-const MARIADB: (u32, u32, u32) = (10, 6, 0);
+const SUPPORTED_VERSIONS: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
+const MIN_MYSQL_VERSION: (u32, u32, u32) = (8, 0, 13);
+const MIN_MARIADB_VERSION: (u32, u32, u32) = (10, 6, 0);
 
 /// When InnoDB's log, and the binary log if there is one, are written to the disk.
-const DURABILITY: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
+const SELECT_DURABILITY_SETTINGS: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
      CAST(@@sync_binlog AS SIGNED)";
 
 /// Rejects a server that is too old, by what `VERSION()` says. Other products claim to be some
 /// version of MySQL.
 pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     let needed = if found.contains("MariaDB") {
-        MARIADB
+        MIN_MARIADB_VERSION
     } else {
-        MYSQL
+        MIN_MYSQL_VERSION
     };
-    if numbers(found) >= needed {
+    if parse_version(found) >= needed {
         return Ok(());
     }
     let is_other_product = found.contains("TiDB") || found.contains("Vitess");
     let found = found.chars().take(60).collect();
-    let needed = NEEDED;
+    let needed = SUPPORTED_VERSIONS;
     if is_other_product {
         return Err(StoreError::Unsupported { found, needed });
     }
@@ -36,7 +36,7 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
 }
 
 /// The major, minor and patch number of a version.
-pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
+pub(super) fn parse_version(version: &str) -> (u32, u32, u32) {
     // Strip the prefix `5.5.5-`, which some MariaDB servers add for the sake of old replicas.
     let numbers = version.strip_prefix("5.5.5-").unwrap_or(version);
     let mut numbers = numbers.split(|character: char| !character.is_ascii_digit());
@@ -50,7 +50,7 @@ pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
 }
 
 /// Explains an error with which the server would reject every write.
-pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
+pub(super) fn binlog_format_error(error: &sqlx::Error) -> sqlx::Error {
     let reason = format!(
         "binlog_format is STATEMENT, so InnoDB would reject all writes; set it to ROW or MIXED on \
          the server, or let the database user change it for its own sessions ({error})"
@@ -65,20 +65,20 @@ pub(in crate::store) async fn durability_warnings(
     // Detach the connection from the pool, because the pool would ping it without a time limit on
     // its return.
     let mut connection = pool.acquire().await?.detach();
-    let row = within(
+    let row = with_timeout(
         DATABASE_TIMEOUT,
-        sqlx::query(DURABILITY).fetch_one(&mut connection),
+        sqlx::query(SELECT_DURABILITY_SETTINGS).fetch_one(&mut connection),
     )
     .await?;
     connection.close().await?;
-    Ok(judge(
+    Ok(warnings_for_flush_settings(
         row.try_get(0)?,
         row.try_get::<i64, _>(1)? != 0,
         row.try_get(2)?,
     ))
 }
 
-fn judge(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
+fn warnings_for_flush_settings(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
     let mut warnings = Vec::new();
     // With `innodb_flush_log_at_trx_commit` = 1, each commit is synced to disk. Accept MariaDB's
     // value 3 too, which does the same with one extra sync.
@@ -128,15 +128,15 @@ mod tests {
 
     #[test]
     fn mysql_flush_settings_that_can_lose_commits_get_a_warning() {
-        assert!(judge(1, true, 1).is_empty());
+        assert!(warnings_for_flush_settings(1, true, 1).is_empty());
         assert!(
-            judge(3, false, 0).is_empty(),
+            warnings_for_flush_settings(3, false, 0).is_empty(),
             "without a binary log its setting does not matter"
         );
         assert_eq!(
-            judge(2, false, 0),
+            warnings_for_flush_settings(2, false, 0),
             ["innodb_flush_log_at_trx_commit is 2, but durable commits need 1"]
         );
-        assert_eq!(judge(0, true, 100).len(), 2);
+        assert_eq!(warnings_for_flush_settings(0, true, 100).len(), 2);
     }
 }

@@ -7,20 +7,20 @@ use sqlx::{AssertSqlSafe, Executor as _, Row as _};
 use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
-use super::connect::Setup;
-use super::pool::TRUSTED;
+use super::connect::SessionSetup;
+use super::pool::MAX_IDLE_WITHOUT_PING;
 use super::*;
 use crate::domain::operation::{Quantity, StockKey};
-use crate::store::db::rejections::Rejections;
+use crate::store::db::rejections::LastRejection;
 use crate::store::{DatabaseUrl, Writers};
 
 fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
-    let setup = Setup {
+    let setup = SessionSetup {
         access,
-        purpose: Purpose::Transactions,
-        ..Setup::default()
+        purpose: PoolPurpose::Transactions,
+        ..SessionSetup::default()
     };
-    pool::pool(&url.options, setup, Rejections::default())
+    pool::new_pool(&url.options, setup, LastRejection::default())
 }
 
 /// Other instances rely on these settings too: how long a stopped process keeps its rows, and how
@@ -88,15 +88,15 @@ async fn the_mysql_pool_replaces_connections_that_all_broke_while_idle() {
         drop(tokio::try_join!(pool.acquire(), pool.acquire()).unwrap());
         eventually(async || pool.num_idle() == pool.size() as usize).await;
         proxy.reset_connections();
-        sleep(TRUSTED).await;
+        sleep(MAX_IDLE_WITHOUT_PING).await;
         let replacement = if is_in_use {
             Some(pool.acquire().await.unwrap())
         } else {
             None
         };
-        sleep_until((idle_check + TRUSTED / 5).into()).await;
+        sleep_until((idle_check + MAX_IDLE_WITHOUT_PING / 5).into()).await;
         drop(replacement);
-        sleep(TRUSTED / 5).await;
+        sleep(MAX_IDLE_WITHOUT_PING / 5).await;
         pool.execute("SELECT 1")
             .await
             .unwrap_or_else(|error| panic!("pool in use: {is_in_use}: {error}"));
@@ -108,8 +108,8 @@ async fn the_mysql_pool_replaces_connections_that_all_broke_while_idle() {
 async fn a_move_to_another_host_with_the_same_server_name_is_a_setback() {
     let database = SqlDatabase::shared().await.unwrap();
     let proxy = Proxy::start(database.server().addr()).await;
-    let setbacks = Setbacks::default();
-    let reports = setbacks.subscribe();
+    let data_loss = DataLossSignal::default();
+    let reports = data_loss.subscribe();
     for (url, is_setback) in [
         (database.url(), false),
         (database.url(), false),
@@ -118,7 +118,7 @@ async fn a_move_to_another_host_with_the_same_server_name_is_a_setback() {
         let DatabaseUrl::MySql(url) = url.parse().unwrap() else {
             panic!("it is MySQL")
         };
-        let [writes, _] = open(&url, Access::default(), &setbacks).await.unwrap();
+        let [writes, _] = open(&url, Access::default(), &data_loss).await.unwrap();
         writes.acquire().await.unwrap();
         assert_eq!(reports.has_changed().unwrap(), is_setback);
     }

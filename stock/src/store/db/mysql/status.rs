@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use sqlx::mysql::MySqlConnection;
 use sqlx::{Executor as _, Row as _};
 
-use super::topology::variables;
+use super::topology::parse_variables;
 
 /// Fails on a read-only server, which then skips the statements that were sent behind it. The
 /// server itself does not stop an administrator, whose write to a replica can stop the replication.
@@ -18,18 +18,19 @@ pub(in crate::store) const WRITE_GATE: &str =
 
 /// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other
 /// nodes of Galera.
-const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
+const SHOW_STATUS_VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('read_only', 'innodb_read_only', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'server_id',
     'group_replication_group_name')";
 
-const GALERA: &str = "SHOW STATUS WHERE Variable_name IN
+const SHOW_GALERA_STATUS: &str = "SHOW STATUS WHERE Variable_name IN
     ('wsrep_cluster_state_uuid', 'wsrep_cluster_status', 'wsrep_local_state_comment', 'wsrep_ready')";
 
-const MEMBERS: &str = "SELECT MEMBER_STATE FROM performance_schema.replication_group_members";
+const SELECT_GROUP_MEMBER_STATES: &str =
+    "SELECT MEMBER_STATE FROM performance_schema.replication_group_members";
 
 /// What a server says about itself at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Status {
+pub(super) struct ServerStatus {
     pub(super) role: Role,
     /// The name of the server, or of its Galera cluster. It survives a restart, but a copy of the
     /// server's disk can have it too.
@@ -52,12 +53,14 @@ pub(super) enum Role {
     NotSynced,
 }
 
-impl Status {
-    pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
-        let mut found = variables(&connection.fetch_all(VARIABLES).await?)?;
+impl ServerStatus {
+    pub(super) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+        let mut found = parse_variables(&connection.fetch_all(SHOW_STATUS_VARIABLES).await?)?;
         let is_galera = found.get("wsrep_on").is_some_and(|value| value == "ON");
         if is_galera {
-            found.extend(variables(&connection.fetch_all(GALERA).await?)?);
+            found.extend(parse_variables(
+                &connection.fetch_all(SHOW_GALERA_STATUS).await?,
+            )?);
         }
         let value = |name: &str| found.get(name).map(String::as_str);
         let is_on = |name: &str| value(name).is_some_and(|value| value != "OFF");
@@ -110,7 +113,7 @@ pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
 /// Whether a member is outside of its group, or cut off from most of it. False if the user may not
 /// read the members.
 async fn lacks_majority(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
-    let members = match connection.fetch_all(MEMBERS).await {
+    let members = match connection.fetch_all(SELECT_GROUP_MEMBER_STATES).await {
         Err(sqlx::Error::Database(_)) => return Ok(false),
         members => members?,
     };

@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use sqlx::mysql::{MySqlConnection, MySqlDatabaseError, MySqlRow};
 use sqlx::{Executor as _, Row as _};
 
-use super::server::numbers;
+use super::server::parse_version;
 
 /// ProxySQL responds to exactly this text itself, with its name.
-const COMMENT: &str = "select @@version_comment limit 1";
+const SELECT_VERSION_COMMENT: &str = "select @@version_comment limit 1";
 
-const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
+const SHOW_CLUSTER_VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('pxc_strict_mode', 'group_replication_single_primary_mode', 'wsrep_on', 'auto_increment_increment')";
 
 /// What a server says about itself.
@@ -22,13 +22,13 @@ pub(super) struct Topology {
 }
 
 impl Topology {
-    pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+    pub(super) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
         let version = connection.fetch_one("SELECT VERSION()").await?;
-        let comment = connection.fetch_one(COMMENT).await?;
+        let comment = connection.fetch_one(SELECT_VERSION_COMMENT).await?;
         Ok(Self {
             version: version.try_get(0)?,
             comment: comment.try_get_unchecked(0).unwrap_or_default(),
-            variables: variables(&connection.fetch_all(VARIABLES).await?)?,
+            variables: parse_variables(&connection.fetch_all(SHOW_CLUSTER_VARIABLES).await?)?,
         })
     }
 
@@ -42,7 +42,7 @@ impl Topology {
                 "Galera's auto-increment steps delay the change feed by a minute; write to one node, and set wsrep_auto_increment_control = OFF",
             ),
             (
-                numbers(&self.version) < (8, 0, 16),
+                parse_version(&self.version) < (8, 0, 16),
                 "MySQL before 8.0.16 ignores CHECK constraints, so the tables accept impossible levels; upgrade MySQL",
             ),
             (
@@ -67,8 +67,8 @@ impl Topology {
     }
 }
 
-/// The rows of `SHOW VARIABLES`, by name.
-pub(super) fn variables(rows: &[MySqlRow]) -> Result<HashMap<String, String>, sqlx::Error> {
+/// The rows of `SHOW SHOW_CLUSTER_VARIABLES`, by name.
+pub(super) fn parse_variables(rows: &[MySqlRow]) -> Result<HashMap<String, String>, sqlx::Error> {
     let pair = |row: &MySqlRow| Ok((row.try_get_unchecked(0)?, row.try_get_unchecked(1)?));
     rows.iter().map(pair).collect()
 }
@@ -79,8 +79,9 @@ pub(super) fn rejects_named_locks(error: &sqlx::Error) -> bool {
     let reported = error
         .as_database_error()
         .and_then(|reported| reported.try_downcast_ref::<MySqlDatabaseError>());
-    reported
-        .is_some_and(|it| matches!(it.number(), 1105 | 1235) && it.message().contains("GET_LOCK"))
+    reported.is_some_and(|error| {
+        matches!(error.number(), 1105 | 1235) && error.message().contains("GET_LOCK")
+    })
 }
 
 #[cfg(test)]

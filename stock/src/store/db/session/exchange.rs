@@ -8,13 +8,13 @@ use sqlx::{AssertSqlSafe, Database, Either, Encode, Executor as _, Type};
 
 use crate::store::StoreError;
 use crate::store::conflict::Cause;
-use crate::store::db::literals::filled;
+use crate::store::db::literals::inline_values;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Statement, Value};
-use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
+use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
 
 /// Statements share a round trip up to this many bytes, which every server accepts.
-const SHARED_BYTES: usize = 1 << 20;
+const MAX_ROUND_TRIP_BYTES: usize = 1 << 20;
 
 /// What the database has said to one statement.
 #[derive(Default)]
@@ -25,23 +25,23 @@ pub(in crate::store) struct Response {
 }
 
 /// The rows of statements, each followed by the number of rows that it has written.
-type Results<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
+type ResultStream<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
 /// Sends statements with their values written into them, as many at once as fit. `prelude` goes
 /// first and `ending` last, and their responses are left out.
 ///
 /// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while
 /// it prepares one.
-pub(super) async fn as_text(
+pub(super) async fn send_inlined(
     connection: &mut MySqlConnection,
     prelude: Option<&str>,
     statements: &[Statement<'_>],
     ending: Option<String>,
 ) -> Result<Vec<Response>, StoreError> {
     let mut texts = Vec::from_iter(prelude.map(str::to_owned));
-    for statement in statements.iter().map(filled).chain(ending) {
+    for statement in statements.iter().map(inline_values).chain(ending) {
         match texts.last_mut() {
-            Some(text) if text.len() + statement.len() <= SHARED_BYTES => {
+            Some(text) if text.len() + statement.len() <= MAX_ROUND_TRIP_BYTES => {
                 text.push(';');
                 text.push_str(&statement);
             }
@@ -51,8 +51,8 @@ pub(super) async fn as_text(
     let skipped = prelude.map_or(0, |prelude| prelude.split(';').count());
     let mut responses = Vec::with_capacity(skipped + statements.len());
     for text in texts {
-        let results = of_mysql(connection.fetch_many(AssertSqlSafe(text)));
-        let received = receive(results, &mut responses).await;
+        let results = mysql_results(connection.fetch_many(AssertSqlSafe(text)));
+        let received = receive_responses(results, &mut responses).await;
         // Check the counts of written rows before returning an error from the server. Too few rows
         // mean that another transaction has changed a row since it was read. Report that conflict,
         // because it may be the reason why a later statement failed.
@@ -67,46 +67,46 @@ pub(super) async fn as_text(
 }
 
 /// Sends one query after another. The connection prepares each once.
-pub(super) async fn on_mysql(
+pub(super) async fn send_prepared_mysql(
     connection: &mut MySqlConnection,
     statements: &[Statement<'_>],
 ) -> Result<Vec<Response>, StoreError> {
     let mut responses = Vec::with_capacity(statements.len());
     for Statement { sql, values, .. } in statements {
-        let results = of_mysql(connection.fetch_many(bound(sql.mysql, values)));
-        receive(results, &mut responses).await?;
+        let results = mysql_results(connection.fetch_many(bind_values(sql.mysql, values)));
+        receive_responses(results, &mut responses).await?;
     }
     Ok(responses)
 }
 
-/// Like [`on_mysql`], but also for writes.
-pub(super) async fn on_sqlite(
+/// Like [`send_prepared_mysql`], but also for writes.
+pub(super) async fn send_prepared_sqlite(
     connection: &mut SqliteConnection,
     statements: &[Statement<'_>],
 ) -> Result<Vec<Response>, StoreError> {
     let mut responses = Vec::with_capacity(statements.len());
     for Statement { sql, values, .. } in statements {
         let results = connection
-            .fetch_many(bound(sql.sqlite, values))
+            .fetch_many(bind_values(sql.sqlite, values))
             .map_ok(|result| result.map_either(|done| done.rows_affected(), Row::Sqlite));
-        receive(Box::pin(results), &mut responses).await?;
+        receive_responses(Box::pin(results), &mut responses).await?;
         check_written(statements, &responses)?;
     }
     Ok(responses)
 }
 
-fn of_mysql(
+fn mysql_results(
     results: BoxStream<'_, Result<Either<MySqlQueryResult, MySqlRow>, sqlx::Error>>,
-) -> Results<'_> {
+) -> ResultStream<'_> {
     Box::pin(results.map_ok(|result| result.map_either(|done| done.rows_affected(), Row::MySql)))
 }
 
 /// Adds the response of each statement that has succeeded.
-async fn receive(
-    mut results: Results<'_>,
+async fn receive_responses(
+    mut results: ResultStream<'_>,
     responses: &mut Vec<Response>,
 ) -> Result<(), sqlx::Error> {
-    within(DATABASE_TIMEOUT, async {
+    with_timeout(DATABASE_TIMEOUT, async {
         let mut rows = Vec::new();
         while let Some(result) = results.try_next().await? {
             match result {
@@ -134,7 +134,10 @@ fn check_written(statements: &[Statement<'_>], responses: &[Response]) -> Result
     Ok(())
 }
 
-fn bound<D: Database>(text: &'static str, values: &[Value<'_>]) -> Query<'static, D, D::Arguments>
+fn bind_values<D: Database>(
+    text: &'static str,
+    values: &[Value<'_>],
+) -> Query<'static, D, D::Arguments>
 where
     Option<i64>: for<'t> Encode<'t, D> + Type<D>,
     for<'t> Option<&'t str>: Encode<'t, D> + Type<D>,

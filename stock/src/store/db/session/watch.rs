@@ -5,28 +5,28 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 
 use crate::store::StoreError;
-use crate::store::db::commits::Commits;
+use crate::store::db::commits::CommitTracker;
 
 /// A transaction that waits this long for a response may be behind a commit that hangs.
-const SLOW_RESPONSE: Duration = Duration::from_millis(500);
+const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Watches over one round trip. On SQLite, both fields are `None`.
-pub(super) struct Watch<A> {
+pub(super) struct RoundTripWatch<A> {
     /// Resolves when the instance gives up the host of the connection.
     pub(super) abandoned: Option<A>,
     /// Is told of a slow response. `None` outside of a transaction.
-    pub(super) commits: Option<Commits>,
+    pub(super) commits: Option<CommitTracker>,
 }
 
-impl<A: Future<Output = StoreError>> Watch<A> {
+impl<A: Future<Output = StoreError>> RoundTripWatch<A> {
     /// Awaits a response, unless the host is abandoned first. Nothing is sent to an abandoned host.
-    pub(super) async fn over<T>(
+    pub(super) async fn await_response<T>(
         self,
         response: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
         let report_delay = async {
             if let Some(commits) = self.commits {
-                tokio::time::sleep(SLOW_RESPONSE).await;
+                tokio::time::sleep(SLOW_RESPONSE_THRESHOLD).await;
                 commits.note_slow();
             }
             std::future::pending().await

@@ -5,7 +5,7 @@ use sqlx::Connection as _;
 use sqlx::migrate::Migration;
 use sqlx::sqlite::{SqliteConnection, SqlitePool};
 
-use super::BEGIN;
+use super::BEGIN_IMMEDIATE;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 
@@ -41,7 +41,7 @@ async fn apply_all(
         }
         // Retry for as long as the file is locked. Each attempt waits some seconds, but another
         // process may need longer to migrate a large table.
-        while let Err(error) = apply(connection, migration).await {
+        while let Err(error) = apply_one(connection, migration).await {
             if !matches!(error, StoreError::Conflict(_)) {
                 return Err(error);
             }
@@ -52,14 +52,17 @@ async fn apply_all(
 }
 
 /// Does nothing if another process has run the migration meanwhile.
-async fn apply(connection: &mut SqliteConnection, migration: &Migration) -> Result<(), StoreError> {
-    let mut transaction = connection.begin_with(BEGIN).await?;
-    migrations::reached("before", migration).await;
+async fn apply_one(
+    connection: &mut SqliteConnection,
+    migration: &Migration,
+) -> Result<(), StoreError> {
+    let mut transaction = connection.begin_with(BEGIN_IMMEDIATE).await?;
+    migrations::pause_at_failpoint("before", migration).await;
     migrations::SQLITE
         .run_direct(Some(migration.version), &mut *transaction, false)
         .await?;
-    migrations::reached("during", migration).await;
+    migrations::pause_at_failpoint("during", migration).await;
     transaction.commit().await?;
-    migrations::reached("after", migration).await;
+    migrations::pause_at_failpoint("after", migration).await;
     Ok(())
 }

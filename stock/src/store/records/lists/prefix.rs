@@ -5,16 +5,16 @@
 
 use std::time::Instant;
 
-use super::{number, of_variants, record};
+use super::{parse_record_with_sku, record_id, select_by_variants};
 use crate::domain::operation::{Id, MAX_INTEGER};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{MAX_SKU, Sku, WithSku};
 use crate::store::db::statement::{Sql, Statement, Value};
 use crate::store::{MAX_PAGE, Page, PageSize, Store, StoreError, skus};
 
-const BY_NUMBER: Sql = with_skus!("FROM product_stocks AS s WHERE id = ?");
+const SELECT_RECORD_BY_ID: Sql = select_with_skus!("FROM product_stocks AS s WHERE id = ?");
 
-const SKUS_BETWEEN: Sql = Sql {
+const SELECT_SKUS_IN_RANGE: Sql = Sql {
     mysql: "SELECT sku, variant_id FROM stock_skus FORCE INDEX (PRIMARY)
         WHERE sku >= ? AND sku <= ? ORDER BY sku LIMIT ?",
     sqlite: "SELECT sku, variant_id FROM stock_skus WHERE sku >= ? AND sku <= ? ORDER BY sku LIMIT ?",
@@ -32,7 +32,7 @@ pub(crate) struct PrefixSearch<'a> {
 
 /// The place of a record in the list.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct ListPosition {
     sku: Sku,
     warehouse_id: Id,
 }
@@ -40,16 +40,16 @@ struct Place {
 impl PrefixSearch<'_> {
     /// `None` if the SKU does not match. In a list of one warehouse, any record of a SKU stands for
     /// the one there.
-    fn place(&self, found: &WithSku<StockRecord>) -> Option<Place> {
+    fn position_of(&self, found: &WithSku<StockRecord>) -> Option<ListPosition> {
         let sku = found.sku.clone()?;
-        sku.as_str().starts_with(self.prefix).then(|| Place {
+        sku.as_str().starts_with(self.prefix).then(|| ListPosition {
             sku,
             warehouse_id: self.warehouse_id.unwrap_or(found.item.key.warehouse_id),
         })
     }
 
     /// How many SKUs are read at once. Each has a record, but not in each warehouse.
-    fn window(&self, size: PageSize) -> usize {
+    fn skus_per_query(&self, size: PageSize) -> usize {
         let wanted = match self.warehouse_id {
             Some(_) => MAX_PAGE,
             None => size.get(),
@@ -59,12 +59,12 @@ impl PrefixSearch<'_> {
         wanted as usize + 2
     }
 
-    fn skus_from(&self, after: Option<&Place>) -> Statement<'_> {
+    fn select_skus_from(&self, after: Option<&ListPosition>) -> Statement<'_> {
         let first = after.map_or(self.prefix, |after| after.sku.as_str());
         let highest = char::MAX.to_string().repeat(MAX_SKU / 4);
         let bounds = [first.to_owned(), format!("{}{highest}", self.prefix)];
         Statement::new(
-            &SKUS_BETWEEN,
+            &SELECT_SKUS_IN_RANGE,
             bounds.map(|text| Value::Text(Some(text.into()))),
         )
     }
@@ -81,8 +81,15 @@ impl Store {
         let Some(number @ 1..) = cursor else {
             return self.page_after(search, None, size).await.map(Some);
         };
-        let last = self.find(Statement::new(&BY_NUMBER, [number.into()]), record);
-        let Some(after) = last.await?.first().and_then(|last| search.place(last)) else {
+        let last = self.find(
+            Statement::new(&SELECT_RECORD_BY_ID, [number.into()]),
+            parse_record_with_sku,
+        );
+        let Some(after) = last
+            .await?
+            .first()
+            .and_then(|last| search.position_of(last))
+        else {
             return Ok(None);
         };
         self.page_after(search, Some(after), size).await.map(Some)
@@ -91,29 +98,32 @@ impl Store {
     async fn page_after(
         &self,
         search: &PrefixSearch<'_>,
-        mut after: Option<Place>,
+        mut after: Option<ListPosition>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
-        let window = search.window(size);
+        let window = search.skus_per_query(size);
         let mut found = Vec::new();
         loop {
-            let statement = search.skus_from(after.as_ref()).bind(window as u64);
-            let mut bindings = self.find(statement, skus::binding).await?;
-            let variant_ids: Vec<_> = bindings.iter().map(|it| it.variant_id).collect();
+            let statement = search.select_skus_from(after.as_ref()).bind(window as u64);
+            let mut bindings = self.find(statement, skus::parse_binding).await?;
+            let variant_ids: Vec<_> = bindings.iter().map(|binding| binding.variant_id).collect();
             let mut records = self.records_of(&variant_ids, search.warehouse_id).await?;
-            records.retain(|record| search.place(record) > after);
-            records.sort_by_cached_key(|record| search.place(record));
+            records.retain(|record| search.position_of(record) > after);
+            records.sort_by_cached_key(|record| search.position_of(record));
             found.extend(records);
             let has_more = bindings.len() == window && found.len() <= size.get() as usize;
             let Some(last) = bindings.pop().filter(|_| has_more) else {
-                return Ok(Page::new(found, size, number));
+                return Ok(Page::new(found, size, record_id));
             };
             if Instant::now() >= search.until {
                 let of_last = self.records_of(&[last.variant_id], None).await?;
-                let next = of_last.iter().max_by_key(|it| it.item.key).map(number);
+                let next = of_last
+                    .iter()
+                    .max_by_key(|record| record.item.key)
+                    .map(record_id);
                 return Ok(Page { items: found, next });
             }
-            after = Some(Place {
+            after = Some(ListPosition {
                 sku: last.sku,
                 warehouse_id: Id::MAX,
             });
@@ -125,7 +135,8 @@ impl Store {
         variant_ids: &[Id],
         warehouse_id: Option<Id>,
     ) -> Result<Vec<WithSku<StockRecord>>, StoreError> {
-        let all = of_variants(variant_ids, warehouse_id).bind(0_u64);
-        self.find(all.bind(MAX_INTEGER), record).await
+        let all = select_by_variants(variant_ids, warehouse_id).bind(0_u64);
+        self.find(all.bind(MAX_INTEGER), parse_record_with_sku)
+            .await
     }
 }

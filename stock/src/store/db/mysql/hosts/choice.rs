@@ -4,27 +4,27 @@
 //! An instance stays on its writer while that host takes writes. A replica that becomes writable
 //! after the writer has failed was promoted, and is used at once. A host that takes writes *beside*
 //! another one is a *rival* of that host. It may have been promoted early, but it may also be an
-//! operator's mistake. So it must pass [`Chooser::doubt`].
+//! operator's mistake. So it must pass [`HostChooser::distrust_reason`].
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::doubt::Doubt;
-use super::host::{Check, Host, Writing};
-use super::report::{Origin, Replication};
-use crate::store::db::commits::{EntryId, RECENT_COMMITS};
-use crate::store::db::mysql::status::{Role, Status};
+use super::doubt::DistrustReason;
+use super::host::{CheckResult, Host, WriteState};
+use super::report::{Replication, WriteOrigin};
+use crate::store::db::commits::{EntryId, MAX_RECENT_COMMITS};
+use crate::store::db::mysql::status::{Role, ServerStatus};
 
 /// The host in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Choice {
+pub(super) enum HostChoice {
     Writer {
         host: usize,
-        status: Status,
+        status: ServerStatus,
     },
     /// No host takes writes, so this one serves reads.
     Reader {
         host: usize,
-        status: Status,
+        status: ServerStatus,
     },
     /// Both hosts take writes, and would sell the same units.
     Neither([usize; 2]),
@@ -32,23 +32,23 @@ pub(super) enum Choice {
 
 /// What an instance knows about its hosts.
 #[derive(Debug)]
-pub(super) struct Chooser {
+pub(super) struct HostChooser {
     hosts: Vec<Host>,
-    choice: Option<Choice>,
+    choice: Option<HostChoice>,
     /// The latest host that was chosen for writes, and its origin.
-    last_writer: Option<(usize, Origin)>,
+    last_writer: Option<(usize, WriteOrigin)>,
     /// Whether the chosen writer has taken writes at each check since it was chosen.
     is_settled: bool,
     /// The latest commits of this instance on `last_writer`.
     commits: VecDeque<EntryId>,
 }
 
-impl Chooser {
+impl HostChooser {
     /// Begins with a check of each host.
-    pub(super) fn new(checks: impl IntoIterator<Item = Check>) -> Self {
+    pub(super) fn new(checks: impl IntoIterator<Item = CheckResult>) -> Self {
         let host = |check| {
             let mut host = Host::default();
-            host.note(check);
+            host.note_check(check);
             host
         };
         let mut chooser = Self {
@@ -63,7 +63,7 @@ impl Chooser {
     }
 
     /// `None` if no host has been usable yet.
-    pub(super) fn choice(&self) -> Option<&Choice> {
+    pub(super) fn choice(&self) -> Option<&HostChoice> {
         self.choice.as_ref()
     }
 
@@ -73,43 +73,43 @@ impl Chooser {
     }
 
     /// How many hosts take writes. The nodes of a Galera cluster count as one.
-    pub(super) fn primaries(&self) -> usize {
-        BTreeSet::from_iter(self.hosts.iter().filter_map(Host::writes_as)).len()
+    pub(super) fn primary_count(&self) -> usize {
+        BTreeSet::from_iter(self.hosts.iter().filter_map(Host::writer_origin)).len()
     }
 
     /// The hosts that take writes, and must not be used all the same.
-    pub(super) fn doubts(&self) -> Vec<(usize, Doubt)> {
+    pub(super) fn distrusted_writers(&self) -> Vec<(usize, DistrustReason)> {
         let writers = self.with_role(Role::Writer);
-        let doubted = writers.filter_map(|(host, _)| Some((host, self.doubt(host)?)));
-        doubted.collect()
+        let distrusted = writers.filter_map(|(host, _)| Some((host, self.distrust_reason(host)?)));
+        distrusted.collect()
     }
 
     /// The log entries that the next checks must look for. None are needed without a rival.
-    pub(super) fn wanted(&self) -> Vec<EntryId> {
+    pub(super) fn wanted_entries(&self) -> Vec<EntryId> {
         if self.hosts.iter().all(|host| host.rivals.is_empty()) {
             return Vec::new();
         }
-        self.seen()
+        self.seen_entries()
     }
 
     /// Takes in commits of this instance.
     pub(super) fn note_commits(&mut self, commits: impl IntoIterator<Item = EntryId>) {
         self.commits.extend(commits);
-        let excess = self.commits.len().saturating_sub(RECENT_COMMITS);
+        let excess = self.commits.len().saturating_sub(MAX_RECENT_COMMITS);
         self.commits.drain(..excess);
     }
 
     /// Takes in the result of a check.
-    pub(super) fn note(&mut self, host: usize, check: Check) {
-        self.hosts[host].note(check);
+    pub(super) fn note_check(&mut self, host: usize, check: CheckResult) {
+        self.hosts[host].note_check(check);
         // A server with two addresses looks like two servers if it restarts between their checks.
         if let Some((_, origin)) = &self.last_writer
-            && self.hosts[host].writes_as().as_ref() == Some(origin)
+            && self.hosts[host].writer_origin().as_ref() == Some(origin)
         {
             self.hosts[host].is_former_primary = false;
         }
         if self.is_last_writer(host) && self.is_settled && self.writer_is_up() {
-            self.confirm(host);
+            self.confirm_writer(host);
         }
         self.choose();
     }
@@ -117,10 +117,10 @@ impl Chooser {
     /// The writer has confirmed that it still takes writes, so any other writable host outside its
     /// cluster is a rival. Without this confirmation, the other host could be the result of a
     /// normal failover.
-    fn confirm(&mut self, writer: usize) {
-        let origin = self.hosts[writer].writes_as();
+    fn confirm_writer(&mut self, writer: usize) {
+        let origin = self.hosts[writer].writer_origin();
         for host in &mut self.hosts {
-            match host.writes_as() {
+            match host.writer_origin() {
                 Some(other) if Some(&other) == origin.as_ref() => host.trust(),
                 Some(_) => host.rivals = BTreeSet::from([writer]),
                 None => {}
@@ -133,22 +133,22 @@ impl Chooser {
     }
 
     fn choose(&mut self) {
-        let writer = self.writer();
-        self.is_settled = matches!(writer, Some(Choice::Writer { .. }));
-        let Some(choice) = writer.or_else(|| self.reader()) else {
+        let writer = self.choose_writer();
+        self.is_settled = matches!(writer, Some(HostChoice::Writer { .. }));
+        let Some(choice) = writer.or_else(|| self.choose_reader()) else {
             return;
         };
         match &choice {
-            Choice::Writer { host, .. } => self.note_writer(*host),
-            Choice::Neither(_) => self.note_tie(),
-            Choice::Reader { .. } => {}
+            HostChoice::Writer { host, .. } => self.note_writer(*host),
+            HostChoice::Neither(_) => self.note_tie(),
+            HostChoice::Reader { .. } => {}
         }
         self.choice = Some(choice);
     }
 
     /// Distrusts the hosts that lose against this writer, because they will lack its changes.
     fn note_writer(&mut self, writer: usize) {
-        let Some(origin) = self.hosts[writer].writes_as() else {
+        let Some(origin) = self.hosts[writer].writer_origin() else {
             return;
         };
         if let Some((former, former_origin)) = self.last_writer.replace((writer, origin.clone())) {
@@ -178,48 +178,51 @@ impl Chooser {
 
     /// The choice among the hosts that take writes. Of a Galera cluster, it is the first node that
     /// is synced, or else the first donor. Any other writer keeps its place.
-    fn writer(&self) -> Option<Choice> {
-        let incumbent = self.incumbent();
+    fn choose_writer(&self) -> Option<HostChoice> {
+        let retained = self.retained_writer();
         let writers: Vec<_> = self
             .candidates()
-            .filter(|(host, _)| incumbent.is_none_or(|it| self.are_one(it, *host)))
+            .filter(|(host, _)| retained.is_none_or(|writer| self.have_same_origin(writer, *host)))
             .collect();
         let (first, _) = *writers.first()?;
-        if let Some((rival, _)) = writers.iter().find(|(host, _)| !self.are_one(first, *host)) {
-            return Some(Choice::Neither([first, *rival]));
+        if let Some((rival, _)) = writers
+            .iter()
+            .find(|(host, _)| !self.have_same_origin(first, *host))
+        {
+            return Some(HostChoice::Neither([first, *rival]));
         }
         let (host, status) = writers
             .into_iter()
-            .filter(|(host, _)| incumbent.is_some() || self.doubt(*host).is_none())
+            .filter(|(host, _)| retained.is_some() || self.distrust_reason(*host).is_none())
             .min_by_key(|(host, status)| {
                 if status.is_galera {
                     status.is_donor
                 } else {
-                    incumbent != Some(*host)
+                    retained != Some(*host)
                 }
             })?;
         let status = status.clone();
-        Some(Choice::Writer { host, status })
+        Some(HostChoice::Writer { host, status })
     }
 
     /// The last writer, if it takes writes and keeps its place against other hosts that do.
-    fn incumbent(&self) -> Option<usize> {
+    fn retained_writer(&self) -> Option<usize> {
         let (writer, _) = self.last_writer.as_ref()?;
-        let keeps_place = self.writer_is_up() && (self.is_settled || self.may_return(*writer));
+        let keeps_place = self.writer_is_up() && (self.is_settled || self.may_resume(*writer));
         keeps_place.then_some(*writer)
     }
 
     /// Whether the last writer can go on beside its rivals after an outage. It cannot if other
     /// instances may have moved to one of them, or if one of them has got changes that the writer
     /// lacks.
-    fn may_return(&self, writer: usize) -> bool {
+    fn may_resume(&self, writer: usize) -> bool {
         let this = &self.hosts[writer];
         let is_no_successor = |host: &Host| {
             let looks_promoted = host.replication == Replication::Stopped && !host.is_incomplete();
             host.rivals.contains(&writer) && !looks_promoted
         };
         let others = self.candidates().map(|(host, _)| &self.hosts[host]);
-        let others = Vec::from_iter(others.filter(|host| !host.is_one_with(this)));
+        let others = Vec::from_iter(others.filter(|host| !host.has_same_origin(this)));
         // A writer that replicates gets the changes of a rival, so its log cannot show that others
         // sell there.
         this.replication != Replication::Running
@@ -229,58 +232,58 @@ impl Chooser {
     }
 
     /// Why this host must not be used, although it takes writes.
-    fn doubt(&self, host: usize) -> Option<Doubt> {
+    fn distrust_reason(&self, host: usize) -> Option<DistrustReason> {
         let this = &self.hosts[host];
         if this.is_former_primary {
-            return Some(Doubt::FormerPrimary);
+            return Some(DistrustReason::FormerPrimary);
         }
         let mut rivals = this.rivals.iter();
-        let doubt = rivals.find_map(|rival| self.doubt_beside(this, *rival));
-        doubt.or_else(|| {
+        let reason = rivals.find_map(|rival| self.distrust_beside_rival(this, *rival));
+        reason.or_else(|| {
             // A replica can restart writable during an outage of the writer. Then the two were
             // never seen side by side.
             let writer = &self.hosts[self.last_writer.as_ref()?.0];
-            let has_restarted = !this.was_replica && writer.writing != Writing::SteppedDown;
-            (has_restarted && this.follows(writer)).then_some(Doubt::Replicates)
+            let has_restarted = !this.was_replica && writer.writing != WriteState::SteppedDown;
+            (has_restarted && this.follows(writer)).then_some(DistrustReason::Replicates)
         })
     }
 
     /// Why `host` must not replace a host beside which it has taken writes.
-    fn doubt_beside(&self, host: &Host, rival: usize) -> Option<Doubt> {
+    fn distrust_beside_rival(&self, host: &Host, rival: usize) -> Option<DistrustReason> {
         let other = &self.hosts[rival];
         match other.writing {
-            _ if host.is_one_with(other) => None,
-            Writing::Possible => Some(Doubt::OtherHostMayWrite),
-            ended if self.is_last_writer(rival) => self.doubt_as_successor(host, ended),
+            _ if host.has_same_origin(other) => None,
+            WriteState::Possible => Some(DistrustReason::OtherHostMayWrite),
+            ended if self.is_last_writer(rival) => self.distrust_as_successor(host, ended),
             // The instance has used neither host, so either may be the outdated one. The operator
             // has now named it.
-            Writing::SteppedDown => None,
+            WriteState::SteppedDown => None,
             // The other host may have been stopped as the outdated one, but it may also be the
             // primary in a restart.
-            Writing::Interrupted if host.follows(other) => Some(Doubt::Replicates),
-            Writing::Interrupted => self.doubt_of_log(host),
+            WriteState::Interrupted if host.follows(other) => Some(DistrustReason::Replicates),
+            WriteState::Interrupted => self.distrust_if_behind(host),
         }
     }
 
     /// Why a rival must not replace the last writer, whose writes have ended in this way.
-    fn doubt_as_successor(&self, host: &Host, ended: Writing) -> Option<Doubt> {
+    fn distrust_as_successor(&self, host: &Host, ended: WriteState) -> Option<DistrustReason> {
         if !host.was_replica {
-            return Some(Doubt::NotPromoted);
+            return Some(DistrustReason::NotPromoted);
         }
         match (ended, host.replication) {
-            (Writing::Interrupted, Replication::Running) => Some(Doubt::Replicates),
-            (Writing::Interrupted, Replication::Unknown) => Some(Doubt::MayReplicate),
-            _ => self.doubt_of_log(host),
+            (WriteState::Interrupted, Replication::Running) => Some(DistrustReason::Replicates),
+            (WriteState::Interrupted, Replication::Unknown) => Some(DistrustReason::MayReplicate),
+            _ => self.distrust_if_behind(host),
         }
     }
 
-    fn doubt_of_log(&self, host: &Host) -> Option<Doubt> {
-        (!host.has_all(&self.seen())).then_some(Doubt::MayLackChanges)
+    fn distrust_if_behind(&self, host: &Host) -> Option<DistrustReason> {
+        (!host.has_entries(&self.seen_entries())).then_some(DistrustReason::MayLackChanges)
     }
 
     /// The latest changes that this instance has seen. A host that has these has the earlier ones
     /// too.
-    fn seen(&self) -> Vec<EntryId> {
+    fn seen_entries(&self) -> Vec<EntryId> {
         let hosts = self.hosts.iter().enumerate();
         let in_use =
             hosts.filter(|(place, host)| self.is_last_writer(*place) || host.has_new_entry);
@@ -290,41 +293,41 @@ impl Chooser {
 
     /// The host for reads while none takes writes. An instance keeps its host, because a replica
     /// may have older records.
-    fn reader(&self) -> Option<Choice> {
+    fn choose_reader(&self) -> Option<HostChoice> {
         let mut readers = self.with_role(Role::ReadOnly);
         let (host, status) = match &self.choice {
-            Some(Choice::Writer { host, .. } | Choice::Reader { host, .. }) => {
+            Some(HostChoice::Writer { host, .. } | HostChoice::Reader { host, .. }) => {
                 readers.find(|(found, _)| found == host)?
             }
-            Some(Choice::Neither(_)) | None => readers.next()?,
+            Some(HostChoice::Neither(_)) | None => readers.next()?,
         };
         let status = status.clone();
-        Some(Choice::Reader { host, status })
+        Some(HostChoice::Reader { host, status })
     }
 
     fn is_last_writer(&self, host: usize) -> bool {
         matches!(self.last_writer, Some((writer, _)) if writer == host)
     }
 
-    fn are_one(&self, host: usize, other: usize) -> bool {
-        self.hosts[host].is_one_with(&self.hosts[other])
+    fn have_same_origin(&self, host: usize, other: usize) -> bool {
+        self.hosts[host].has_same_origin(&self.hosts[other])
     }
 
     /// Whether the last writer takes writes, and is still the same server. It may have restarted.
     fn writer_is_up(&self) -> bool {
         self.last_writer.as_ref().is_some_and(|(host, chosen)| {
-            let current = self.hosts[*host].writes_as();
+            let current = self.hosts[*host].writer_origin();
             current.is_some_and(|current| current.name == chosen.name)
         })
     }
 
     /// The hosts that take writes, except for former primaries.
-    fn candidates(&self) -> impl Iterator<Item = (usize, &Status)> {
+    fn candidates(&self) -> impl Iterator<Item = (usize, &ServerStatus)> {
         let writers = self.with_role(Role::Writer);
         writers.filter(|(host, _)| !self.hosts[*host].is_former_primary)
     }
 
-    fn with_role(&self, role: Role) -> impl Iterator<Item = (usize, &Status)> {
+    fn with_role(&self, role: Role) -> impl Iterator<Item = (usize, &ServerStatus)> {
         let hosts = self.hosts.iter().enumerate();
         let responding = hosts.filter_map(|(place, host)| Some((place, host.status()?)));
         responding.filter(move |(_, status)| status.role == role)

@@ -3,32 +3,32 @@
 use std::fmt;
 
 /// What an operator does about a host that must not take writes.
-pub(super) const DEMOTE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
+pub(super) const DEMOTE_ADVICE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
     semi-synchronous primary, where that statement would hang";
 
 /// How an operator makes instances trust a host.
-const PROMOTE: &str = "stop any replication on this host, and make it read-only for two seconds; \
+const PROMOTE_ADVICE: &str = "stop any replication on this host, and make it read-only for two seconds; \
     any changes that it lacks will be lost";
 
 /// What to do about a host that is not used, while so many hosts take writes. If it is the only
 /// one, it may well be the true primary, so the advice does not begin with demoting it.
-pub(super) fn advice(primaries: u32) -> String {
+pub(super) fn operator_advice(primaries: u32) -> String {
     if primaries > 1 {
         format!(
-            "If this host is a replica or is outdated, {DEMOTE}. To use this host instead, stop \
-             the other one. Then {PROMOTE}"
+            "If this host is a replica or is outdated, {DEMOTE_ADVICE}. To use this host instead, stop \
+             the other one. Then {PROMOTE_ADVICE}"
         )
     } else {
         format!(
-            "If the other host is lost, or you stopped it because it is outdated, {PROMOTE}. \
-             Otherwise restart the primary. If this host is a replica or is outdated, {DEMOTE}"
+            "If the other host is lost, or you stopped it because it is outdated, {PROMOTE_ADVICE}. \
+             Otherwise restart the primary. If this host is a replica or is outdated, {DEMOTE_ADVICE}"
         )
     }
 }
 
 /// Why a host that takes writes is not used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum DistrustReason {
     FormerPrimary,
     /// The host beside which it has taken writes may still take them.
     OtherHostMayWrite,
@@ -40,7 +40,7 @@ pub(super) enum Doubt {
     MayLackChanges,
 }
 
-impl fmt::Display for Doubt {
+impl fmt::Display for DistrustReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::FormerPrimary => {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::report::{Log, Origin, Replication, Report};
+use super::report::{HostReport, LogReport, Replication, WriteOrigin};
 use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::status::{Role, Status};
+use crate::store::db::mysql::status::{Role, ServerStatus};
 
 /// The result of a check.
 #[derive(Debug, Clone)]
-pub(super) enum Check {
-    Responded(Report),
+pub(super) enum CheckResult {
+    Responded(HostReport),
     /// The host may still serve other instances.
     Failed,
     /// The host has been silent for so long that it counts as stopped.
@@ -18,7 +18,7 @@ pub(super) enum Check {
 
 /// Whether a host takes writes, and how that has ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Writing {
+pub(super) enum WriteState {
     /// It takes writes, or may do so for other instances.
     #[default]
     Possible,
@@ -31,9 +31,9 @@ pub(super) enum Writing {
 #[derive(Debug, Default)]
 pub(super) struct Host {
     /// Its latest response, which is outdated unless `responds`.
-    report: Option<Report>,
+    report: Option<HostReport>,
     responds: bool,
-    pub(super) writing: Writing,
+    pub(super) writing: WriteState,
     /// Whether it was read-only, and has responded to each check since. Then an operator or an
     /// election has made it writable, and not a restart.
     pub(super) was_replica: bool,
@@ -52,28 +52,28 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn note(&mut self, check: Check) {
-        let was_writer = self.writes_as().is_some();
+    pub(super) fn note_check(&mut self, check: CheckResult) {
+        let was_writer = self.writer_origin().is_some();
         self.responds = false;
         match check {
-            Check::Responded(report) => self.note_response(report, was_writer),
-            Check::Failed => self.note_absence(Writing::Possible),
-            Check::Stopped => self.note_absence(Writing::Interrupted),
+            CheckResult::Responded(report) => self.note_response(report, was_writer),
+            CheckResult::Failed => self.note_absence(WriteState::Possible),
+            CheckResult::Stopped => self.note_absence(WriteState::Interrupted),
         }
     }
 
-    fn note_response(&mut self, report: Report, was_writer: bool) {
+    fn note_response(&mut self, report: HostReport, was_writer: bool) {
         match report.status.role {
             Role::Writer => {
-                self.writing = Writing::Possible;
+                self.writing = WriteState::Possible;
                 self.replication = report.replication;
             }
-            Role::NotSynced => self.note_absence(Writing::Possible),
+            Role::NotSynced => self.note_absence(WriteState::Possible),
             Role::ReadOnly => {
                 if was_writer {
-                    self.writing = Writing::SteppedDown;
-                } else if self.writing == Writing::Possible {
-                    self.writing = Writing::Interrupted;
+                    self.writing = WriteState::SteppedDown;
+                } else if self.writing == WriteState::Possible {
+                    self.writing = WriteState::Interrupted;
                 }
                 self.was_replica = true;
                 self.trust();
@@ -87,7 +87,7 @@ impl Host {
         self.responds = true;
     }
 
-    fn note_absence(&mut self, writing: Writing) {
+    fn note_absence(&mut self, writing: WriteState) {
         self.writing = writing;
         self.was_replica = false;
     }
@@ -100,19 +100,19 @@ impl Host {
     }
 
     /// `None` if it does not respond.
-    pub(super) fn status(&self) -> Option<&Status> {
+    pub(super) fn status(&self) -> Option<&ServerStatus> {
         let report = self.report.as_ref().filter(|_| self.responds)?;
         Some(&report.status)
     }
 
     /// Its origin, while it takes writes.
-    pub(super) fn writes_as(&self) -> Option<Origin> {
+    pub(super) fn writer_origin(&self) -> Option<WriteOrigin> {
         let report = self.report.as_ref().filter(|_| self.responds)?;
         (report.status.role == Role::Writer).then(|| report.origin())
     }
 
     /// Whether both are nodes of one Galera cluster, or the same server, by their latest responses.
-    pub(super) fn is_one_with(&self, other: &Self) -> bool {
+    pub(super) fn has_same_origin(&self, other: &Self) -> bool {
         let mut both = self.report.iter().zip(&other.report);
         both.any(|(this, that)| this.origin() == that.origin())
     }
@@ -124,7 +124,7 @@ impl Host {
     }
 
     /// Whether it has all these entries, by its latest response.
-    pub(super) fn has_all(&self, entries: &[EntryId]) -> bool {
+    pub(super) fn has_entries(&self, entries: &[EntryId]) -> bool {
         let found = self.log().map_or(&[][..], |log| &log.found);
         entries.iter().all(|entry| found.contains(entry))
     }
@@ -140,7 +140,7 @@ impl Host {
         self.log().is_some_and(|log| log.is_incomplete)
     }
 
-    fn log(&self) -> Option<&Log> {
+    fn log(&self) -> Option<&LogReport> {
         self.report.as_ref()?.log.as_ref()
     }
 }

@@ -6,17 +6,17 @@ use metrics::gauge;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 use tokio::time::timeout;
 
-use super::host::Check;
-use super::report::Report;
+use super::host::CheckResult;
+use super::report::HostReport;
 use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::backoff::{Backoff, is_rejection};
+use crate::store::db::mysql::backoff::{Backoff, is_permanent_rejection};
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect;
 use crate::store::db::mysql::status::Role;
-use crate::store::db::timeout::within;
-use crate::store::db::url::address;
+use crate::store::db::timeout::with_timeout;
+use crate::store::db::url::host_label;
 
 /// The usual pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -26,7 +26,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// A host that is silent for this long counts as stopped. Until then, other instances may still use
 /// it.
-const SPLIT_BRAIN_GRACE: Duration = Duration::from_secs(5);
+const SPLIT_BRAIN_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Has a connection of its own. A restart of the server breaks the connection, so it is always
 /// noticed.
@@ -54,25 +54,29 @@ impl Monitor {
     }
 
     /// Checks the host after a pause, and looks for these entries in its log.
-    pub(super) async fn check_later(mut self, wanted: Vec<EntryId>) -> (Self, Check) {
+    pub(super) async fn check_after_pause(mut self, wanted: Vec<EntryId>) -> (Self, CheckResult) {
         tokio::time::sleep(self.backoff.pause()).await;
         let report = self.check(&wanted).await;
         let mut silent_since = self.silent_since.iter();
         let check = match report {
-            Ok(report) => Check::Responded(report),
-            Err(_) if silent_since.any(|it| it.elapsed() >= SPLIT_BRAIN_GRACE) => Check::Stopped,
-            Err(_) => Check::Failed,
+            Ok(report) => CheckResult::Responded(report),
+            Err(_) if silent_since.any(|since| since.elapsed() >= SPLIT_BRAIN_GRACE_PERIOD) => {
+                CheckResult::Stopped
+            }
+            Err(_) => CheckResult::Failed,
         };
         (self, check)
     }
 
-    pub(super) async fn check(&mut self, wanted: &[EntryId]) -> Result<Report, StoreError> {
+    pub(super) async fn check(&mut self, wanted: &[EntryId]) -> Result<HostReport, StoreError> {
         let began = Instant::now();
-        let report = self.report(wanted).await;
-        let is_silent = report.as_ref().is_err_and(|error| !is_response(error));
+        let report = self.fetch_report(wanted).await;
+        let is_silent = report
+            .as_ref()
+            .is_err_and(|error| !is_server_response(error));
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(began));
-        let host = address(&self.options);
-        self.backoff.note(report.as_ref().err());
+        let host = host_label(&self.options);
+        self.backoff.note_result(report.as_ref().err());
         // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS
         // handshake, because a host that was down can come back with a wrong certificate. Only such
         // a rejection lengthens the backoff's pause.
@@ -84,12 +88,12 @@ impl Monitor {
         self.is_failing = report.is_err();
         let is_up = report
             .as_ref()
-            .is_ok_and(|it| it.status.role != Role::NotSynced);
+            .is_ok_and(|report| report.status.role != Role::NotSynced);
         gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
         report
     }
 
-    async fn report(&mut self, wanted: &[EntryId]) -> Result<Report, StoreError> {
+    async fn fetch_report(&mut self, wanted: &[EntryId]) -> Result<HostReport, StoreError> {
         let mut connection = if let Some(connection) = self.connection.take() {
             connection
         } else {
@@ -97,31 +101,31 @@ impl Monitor {
             check_server(&mut connection).await?;
             connection
         };
-        let mut report = within(CHECK_TIMEOUT, Report::of(&mut connection)).await?;
+        let mut report = with_timeout(CHECK_TIMEOUT, HostReport::read(&mut connection)).await?;
         let read = timeout(CHECK_TIMEOUT, report.read_log(&mut connection, wanted));
         let Ok(read) = read.await else {
             // The host has either just frozen, or only its log is slow, as on a group's new
             // primary. Ask again to tell which.
-            return self.report_without_log().await;
+            return self.fetch_report_without_log().await;
         };
         read?;
         self.connection = Some(connection);
         Ok(report)
     }
 
-    async fn report_without_log(&mut self) -> Result<Report, StoreError> {
-        let connected = within(CHECK_TIMEOUT, async { Ok(connect(&self.options).await) });
+    async fn fetch_report_without_log(&mut self) -> Result<HostReport, StoreError> {
+        let connected = with_timeout(CHECK_TIMEOUT, async { Ok(connect(&self.options).await) });
         let mut connection = connected.await??;
-        let report = within(CHECK_TIMEOUT, Report::of(&mut connection)).await?;
+        let report = with_timeout(CHECK_TIMEOUT, HostReport::read(&mut connection)).await?;
         self.connection = Some(connection);
         Ok(report)
     }
 }
 
 /// Whether `error` comes from a server that runs, such as "too many connections".
-fn is_response(error: &StoreError) -> bool {
+fn is_server_response(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(driver) if driver.as_database_error().is_some() => true,
-        error => is_rejection(error),
+        error => is_permanent_rejection(error),
     }
 }

@@ -6,46 +6,46 @@ use sqlx::{AssertSqlSafe, Executor as _, Row as _};
 
 use crate::domain::request::RequestId;
 use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::status::{Role, Status};
-use crate::store::db::mysql::topology::variables;
+use crate::store::db::mysql::status::{Role, ServerStatus};
+use crate::store::db::mysql::topology::parse_variables;
 use crate::timing::select_within;
 
 /// MariaDB counts the threads that apply changes. They keep running while the primary is down.
 /// MySQL returns no row.
-const APPLIERS_OF_MARIADB: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
+const SHOW_MARIADB_APPLIERS: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
 
 /// Needs an optional grant.
-const APPLIERS_OF_MYSQL: &str =
+const SELECT_MYSQL_APPLIERS: &str =
     "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'";
 
 /// Tells a server's process from others. A UUID ends with a number that the server draws at random
 /// after each start, and with the hardware address of its machine.
-const PROCESS: &str = "SELECT RIGHT(UUID(), 17)";
+const SELECT_PROCESS_IDENTITY: &str = "SELECT RIGHT(UUID(), 17)";
 
 /// Each read of the log has a time limit, so that a host with a locked table does not count as
 /// silent.
-const ENTRIES: &str = concat!(
+const SELECT_ENTRY_IDS: &str = concat!(
     select_within!(short),
     "stock_id, version, request_id FROM product_stock_logs"
 );
 
-const RECORDS: &str = concat!(select_within!(short), "id FROM product_stocks");
+const SELECT_RECORD_IDS: &str = concat!(select_within!(short), "id FROM product_stocks");
 
 /// The response of a host to a check.
 #[derive(Debug, Clone)]
-pub(super) struct Report {
-    pub(super) status: Status,
-    /// See [`PROCESS`]. `None` for a Galera node.
+pub(super) struct HostReport {
+    pub(super) status: ServerStatus,
+    /// See [`SELECT_PROCESS_IDENTITY`]. `None` for a Galera node.
     pub(super) process: Option<String>,
     pub(super) replication: Replication,
     /// `None` if the log was not read, or cannot be read now.
-    pub(super) log: Option<Log>,
+    pub(super) log: Option<LogReport>,
 }
 
 /// Hosts with the same origin have the same changes, so they can take writes side by side. They are
 /// nodes of one Galera cluster, or two addresses of one running server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Origin {
+pub(super) struct WriteOrigin {
     pub(super) name: String,
     process: Option<String>,
 }
@@ -62,7 +62,7 @@ pub(super) enum Replication {
 
 /// What a host has in its log.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Log {
+pub(super) struct LogReport {
     pub(super) newest: Option<EntryId>,
     /// The wanted entries that the host has or has pruned, up to the first that it lacks.
     pub(super) found: Vec<EntryId>,
@@ -70,17 +70,22 @@ pub(super) struct Log {
     pub(super) is_incomplete: bool,
 }
 
-impl Report {
+impl HostReport {
     /// Reads all but the log.
-    pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
-        let status = Status::of(connection).await?;
+    pub(super) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+        let status = ServerStatus::read(connection).await?;
         let process = if status.is_galera {
             None
         } else {
-            Some(connection.fetch_one(PROCESS).await?.try_get_unchecked(0)?)
+            Some(
+                connection
+                    .fetch_one(SELECT_PROCESS_IDENTITY)
+                    .await?
+                    .try_get_unchecked(0)?,
+            )
         };
         let replication = if status.role == Role::Writer && !status.is_galera {
-            unless_rejected(replication(connection, &status).await)?
+            none_if_rejected(read_replication(connection, &status).await)?
         } else {
             None
         };
@@ -92,8 +97,8 @@ impl Report {
         })
     }
 
-    pub(super) fn origin(&self) -> Origin {
-        Origin {
+    pub(super) fn origin(&self) -> WriteOrigin {
+        WriteOrigin {
             name: self.status.name.clone(),
             process: self.process.clone(),
         }
@@ -110,25 +115,28 @@ impl Report {
     ) -> Result<(), sqlx::Error> {
         // A `SELECT` on Galera waits for the other nodes, which all have the same changes anyway.
         if !self.status.is_galera || !wanted.is_empty() {
-            self.log = unless_rejected(Log::of(connection, wanted).await)?;
+            self.log = none_if_rejected(LogReport::read(connection, wanted).await)?;
         }
         Ok(())
     }
 }
 
-async fn replication(
+async fn read_replication(
     connection: &mut MySqlConnection,
-    status: &Status,
+    status: &ServerStatus,
 ) -> Result<Replication, sqlx::Error> {
     // A member of a group always applies the group's changes. It takes writes because it was
     // elected.
     if status.group.is_some() {
         return Ok(Replication::Stopped);
     }
-    let counts = variables(&connection.fetch_all(APPLIERS_OF_MARIADB).await?)?;
+    let counts = parse_variables(&connection.fetch_all(SHOW_MARIADB_APPLIERS).await?)?;
     let is_running = match counts.values().next() {
         Some(appliers) => appliers != "0",
-        None => !connection.fetch_all(APPLIERS_OF_MYSQL).await?.is_empty(),
+        None => !connection
+            .fetch_all(SELECT_MYSQL_APPLIERS)
+            .await?
+            .is_empty(),
     };
     Ok(if is_running {
         Replication::Running
@@ -137,10 +145,15 @@ async fn replication(
     })
 }
 
-impl Log {
-    async fn of(connection: &mut MySqlConnection, wanted: &[EntryId]) -> Result<Self, sqlx::Error> {
-        let newest = entries(connection, "ORDER BY id DESC LIMIT 1").await?.pop();
-        let found = find(connection, wanted).await?;
+impl LogReport {
+    async fn read(
+        connection: &mut MySqlConnection,
+        wanted: &[EntryId],
+    ) -> Result<Self, sqlx::Error> {
+        let newest = select_entries(connection, "ORDER BY id DESC LIMIT 1")
+            .await?
+            .pop();
+        let found = find_entries(connection, wanted).await?;
         Ok(Self {
             newest,
             is_incomplete: found.len() < wanted.len(),
@@ -149,8 +162,9 @@ impl Log {
     }
 }
 
-/// Returns [`Log::found`]. It ends at the first missing entry, because each of those costs a query.
-async fn find(
+/// Returns [`LogReport::found`]. It ends at the first missing entry, because each of those costs a
+/// query.
+async fn find_entries(
     connection: &mut MySqlConnection,
     wanted: &[EntryId],
 ) -> Result<Vec<EntryId>, sqlx::Error> {
@@ -164,12 +178,12 @@ async fn find(
         )
     };
     let conditions = Vec::from_iter(wanted.iter().map(is_wanted)).join(" OR ");
-    let logged = entries(connection, &format!("WHERE {conditions}")).await?;
+    let logged = select_entries(connection, &format!("WHERE {conditions}")).await?;
     let mut found = Vec::new();
     for entry in wanted {
         let mut logged = logged.iter();
         let same_version =
-            logged.find(|it| (it.stock_id, it.version) == (entry.stock_id, entry.version));
+            logged.find(|other| (other.stock_id, other.version) == (entry.stock_id, entry.version));
         let is_found = match same_version {
             Some(logged) => logged == entry,
             None => was_pruned(connection, entry).await?,
@@ -187,20 +201,20 @@ async fn was_pruned(
     entry: &EntryId,
 ) -> Result<bool, sqlx::Error> {
     let (id, version) = (entry.stock_id, entry.version);
-    let text = format!("{RECORDS} WHERE id = {id} AND pruned_version >= {version}");
+    let text = format!("{SELECT_RECORD_IDS} WHERE id = {id} AND pruned_version >= {version}");
     Ok(!connection.fetch_all(AssertSqlSafe(text)).await?.is_empty())
 }
 
-async fn entries(
+async fn select_entries(
     connection: &mut MySqlConnection,
     rest: &str,
 ) -> Result<Vec<EntryId>, sqlx::Error> {
-    let text = format!("{ENTRIES} {rest}");
+    let text = format!("{SELECT_ENTRY_IDS} {rest}");
     let rows = connection.fetch_all(AssertSqlSafe(text)).await?;
-    rows.iter().map(entry).collect()
+    rows.iter().map(parse_entry_id).collect()
 }
 
-fn entry(row: &MySqlRow) -> Result<EntryId, sqlx::Error> {
+fn parse_entry_id(row: &MySqlRow) -> Result<EntryId, sqlx::Error> {
     Ok(EntryId {
         stock_id: row.try_get_unchecked(0)?,
         version: row.try_get_unchecked(1)?,
@@ -210,7 +224,7 @@ fn entry(row: &MySqlRow) -> Result<EntryId, sqlx::Error> {
 
 /// Returns `None` if the server has responded with an error, such as a missing grant or a time
 /// limit.
-fn unless_rejected<T>(result: Result<T, sqlx::Error>) -> Result<Option<T>, sqlx::Error> {
+fn none_if_rejected<T>(result: Result<T, sqlx::Error>) -> Result<Option<T>, sqlx::Error> {
     match result {
         Err(sqlx::Error::Database(_)) => Ok(None),
         result => result.map(Some),

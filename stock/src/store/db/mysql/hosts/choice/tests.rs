@@ -9,7 +9,7 @@
 
 use super::*;
 use crate::domain::request::RequestId;
-use crate::store::db::mysql::hosts::report::{Log, Report};
+use crate::store::db::mysql::hosts::report::{HostReport, LogReport};
 
 fn entry(letter: char) -> EntryId {
     EntryId {
@@ -19,7 +19,7 @@ fn entry(letter: char) -> EntryId {
     }
 }
 
-fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
+fn check(host: usize, letter: char, wanted: &[EntryId]) -> CheckResult {
     let (role, name) = match letter {
         'W' | 'F' | 'U' | 'A' | 'B' | '?' => (Role::Writer, host.to_string()),
         'r' => (Role::ReadOnly, host.to_string()),
@@ -27,12 +27,12 @@ fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
         'G' | 'H' => (Role::Writer, letter.to_string()),
         'd' => (Role::Writer, "G".to_owned()),
         'j' => (Role::NotSynced, "G".to_owned()),
-        'x' => return Check::Stopped,
-        _ => return Check::Failed,
+        'x' => return CheckResult::Stopped,
+        _ => return CheckResult::Failed,
     };
     let is_galera = "GHdj".contains(letter);
     let newest = "AB".contains(letter).then(|| entry(letter));
-    let log = Log {
+    let log = LogReport {
         is_incomplete: wanted.iter().any(|entry| Some(entry) != newest.as_ref()),
         found: newest
             .iter()
@@ -41,8 +41,8 @@ fn check(host: usize, letter: char, wanted: &[EntryId]) -> Check {
             .collect(),
         newest,
     };
-    Check::Responded(Report {
-        status: Status {
+    CheckResult::Responded(HostReport {
+        status: ServerStatus {
             role,
             name,
             group: None,
@@ -68,16 +68,16 @@ fn assert_history(steps: &[(&'static str, &str)]) {
 #[track_caller]
 fn assert_history_after(commit: Option<EntryId>, steps: &[(&'static str, &str)]) {
     let first = steps[0].0.char_indices();
-    let mut chooser = Chooser::new(first.map(|(host, letter)| check(host, letter, &[])));
+    let mut chooser = HostChooser::new(first.map(|(host, letter)| check(host, letter, &[])));
     chooser.note_commits(commit);
     for (hosts, expected) in steps {
         for (host, letter) in hosts.char_indices() {
-            chooser.note(host, check(host, letter, &chooser.wanted()));
+            chooser.note_check(host, check(host, letter, &chooser.wanted_entries()));
         }
         let choice = match chooser.choice() {
-            Some(Choice::Writer { host, .. }) => format!("write {host}"),
-            Some(Choice::Reader { host, .. }) => format!("read {host}"),
-            Some(Choice::Neither(hosts)) => format!("neither {hosts:?}"),
+            Some(HostChoice::Writer { host, .. }) => format!("write {host}"),
+            Some(HostChoice::Reader { host, .. }) => format!("read {host}"),
+            Some(HostChoice::Neither(hosts)) => format!("neither {hosts:?}"),
             None => "none".to_owned(),
         };
         assert_eq!(choice, *expected, "at {hosts}");

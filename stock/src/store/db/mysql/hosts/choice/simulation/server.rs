@@ -2,8 +2,8 @@
 
 use crate::domain::request::RequestId;
 use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::hosts::report::{Log, Replication, Report};
-use crate::store::db::mysql::status::{Role, Status};
+use crate::store::db::mysql::hosts::report::{HostReport, LogReport, Replication};
+use crate::store::db::mysql::status::{Role, ServerStatus};
 
 /// How a server presents itself. A repair does not change that.
 #[derive(Debug, Clone, Copy)]
@@ -67,11 +67,11 @@ impl Server {
     }
 
     /// Its response to a check.
-    pub(super) fn report(&self, id: Identity, wanted: &[EntryId], has_grant: bool) -> Report {
+    pub(super) fn report(&self, id: Identity, wanted: &[EntryId], has_grant: bool) -> HostReport {
         let found = wanted.iter().take_while(|entry| self.log.contains(entry));
         let found = Vec::from_iter(found.cloned());
-        Report {
-            status: Status {
+        HostReport {
+            status: ServerStatus {
                 role: if self.is_read_only {
                     Role::ReadOnly
                 } else {
@@ -88,7 +88,7 @@ impl Server {
                 Some(_) => Replication::Running,
                 None => Replication::Stopped,
             },
-            log: Some(Log {
+            log: Some(LogReport {
                 newest: self.log.last().cloned(),
                 is_incomplete: found.len() < wanted.len(),
                 found,

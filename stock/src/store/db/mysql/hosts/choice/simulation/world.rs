@@ -3,8 +3,8 @@
 
 use super::server::{Identity, Server};
 use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::hosts::choice::{Choice, Chooser};
-use crate::store::db::mysql::hosts::host::Check;
+use crate::store::db::mysql::hosts::choice::{HostChoice, HostChooser};
+use crate::store::db::mysql::hosts::host::CheckResult;
 
 /// After so many failed checks in a row, a host counts as stopped.
 const GRACE: u32 = 4;
@@ -14,7 +14,7 @@ pub(super) struct World {
     identities: Vec<Identity>,
     /// Whether the instance may see the replication.
     pub(super) has_grant: bool,
-    chooser: Chooser,
+    chooser: HostChooser,
     monitors: Vec<Monitor>,
     /// The host that the instance has chosen last for writes.
     pub(super) primary: usize,
@@ -54,7 +54,7 @@ impl World {
         let reports = servers.iter().enumerate();
         let reports = reports.map(|(host, server)| server.report(identity(host), &[], has_grant));
         Self {
-            chooser: Chooser::new(reports.map(Check::Responded)),
+            chooser: HostChooser::new(reports.map(CheckResult::Responded)),
             monitors: servers.iter().map(|_| Monitor::default()).collect(),
             servers,
             identities: (0..hosts).map(identity).collect(),
@@ -70,10 +70,10 @@ impl World {
     /// The host on which the instance sells now.
     pub(super) fn selling_on(&self) -> Option<usize> {
         match self.chooser.choice()? {
-            Choice::Writer { host, .. } => {
+            HostChoice::Writer { host, .. } => {
                 Some(*host).filter(|it| self.servers[*it].takes_writes())
             }
-            Choice::Reader { .. } | Choice::Neither(_) => None,
+            HostChoice::Reader { .. } | HostChoice::Neither(_) => None,
         }
     }
 
@@ -136,18 +136,18 @@ impl World {
         monitor.failures = if responds { 0 } else { monitor.failures + 1 };
         monitor.latest = responds.then(|| server.clone());
         let check = match monitor.failures {
-            0 => Check::Responded(server.report(
+            0 => CheckResult::Responded(server.report(
                 self.identities[host],
                 &monitor.wanted,
                 self.has_grant,
             )),
-            GRACE.. => Check::Stopped,
-            _ => Check::Failed,
+            GRACE.. => CheckResult::Stopped,
+            _ => CheckResult::Failed,
         };
-        self.chooser.note(host, check);
-        monitor.wanted = self.chooser.wanted();
+        self.chooser.note_check(host, check);
+        monitor.wanted = self.chooser.wanted_entries();
         self.observe(host);
-        if let Some(&Choice::Writer { host, .. }) = self.chooser.choice()
+        if let Some(&HostChoice::Writer { host, .. }) = self.chooser.choice()
             && host != self.primary
         {
             self.judge_move(host);

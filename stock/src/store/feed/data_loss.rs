@@ -9,8 +9,8 @@
 //! when a connection reaches another server, because they can know commits that the head does not
 //! have yet.
 
-use super::pruned::Account;
-use super::{ChangeCursor, Head, sqlite_head};
+use super::pruned::PruningLedger;
+use super::{ChangeCursor, Head, read_sqlite_head};
 use crate::store::db::row::Row;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement, micros};
@@ -18,14 +18,14 @@ use crate::store::{Store, StoreError, facts};
 
 /// The least distance from a known number to the skipped one. No log grows that much between two
 /// heads.
-const STRIDE: u64 = 1_000_000_000;
+const MIN_SKIP_DISTANCE: u64 = 1_000_000_000;
 
-/// Makes a statement that reads a [`Mark`], from what follows the table.
-macro_rules! mark {
+/// Makes a statement that reads a [`EntryFingerprint`], from what follows the table.
+macro_rules! select_fingerprint {
     ($rest:literal) => {
         Sql {
-            mysql: mark!(mysql, $rest),
-            sqlite: mark!(sqlite, $rest),
+            mysql: select_fingerprint!(mysql, $rest),
+            sqlite: select_fingerprint!(sqlite, $rest),
         }
     };
     ($dialect:ident, $rest:literal) => {
@@ -38,39 +38,39 @@ macro_rules! mark {
     };
 }
 
-const NEWEST: Sql = mark!("ORDER BY id DESC LIMIT 1");
+const SELECT_NEWEST_ENTRY: Sql = select_fingerprint!("ORDER BY id DESC LIMIT 1");
 
-const BY_NUMBER: Sql = mark!("WHERE id = ?");
+const SELECT_ENTRY_BY_ID: Sql = select_fingerprint!("WHERE id = ?");
 
 /// Every release raises `pruned_version` when it prunes. The value 0 also means that nothing was
 /// pruned.
-const WAS_PRUNED: Sql = Sql::same(
+const SELECT_RECORD_IF_PRUNED: Sql = Sql::portable(
     "SELECT id FROM product_stocks WHERE id = ? AND pruned_version >= ? AND pruned_version > 0",
 );
 
 /// An entry with its own number raises the table's counter, also on replicas. `ALTER TABLE` would
 /// need another right.
-const RAISE_COUNTER: Sql = Sql::same(
+const INSERT_PLACEHOLDER_ENTRY: Sql = Sql::portable(
     "INSERT INTO product_stock_logs (id, version, request_id, stock_id, variant_id, warehouse_id, position, action, quantity,
         before_stock, before_available, before_locked, before_reserved,
         after_stock, after_available, after_locked, after_reserved)
     VALUES (?, ?, ?, 0, 0, 0, 0, 'reset', 0, 0, 0, 0, 0, 0, 0, 0, 0)",
 );
 
-const DELETE: Sql = Sql::same("DELETE FROM product_stock_logs WHERE id = ?");
+const DELETE_PLACEHOLDER_ENTRY: Sql = Sql::portable("DELETE FROM product_stock_logs WHERE id = ?");
 
 /// How far a process has seen the log.
 #[derive(Debug, Default)]
-pub(in crate::store) struct Seen {
+pub(in crate::store) struct LogWatermark {
     /// The largest number that a cursor can have.
     number: u64,
     /// The newest entry. It stays if the log becomes empty.
-    entry: Option<Mark>,
+    entry: Option<EntryFingerprint>,
 }
 
 /// What tells a log entry from another one with its number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Mark {
+struct EntryFingerprint {
     id: u64,
     stock_id: u64,
     version: u64,
@@ -87,12 +87,13 @@ impl Store {
     /// Returns the stored head. If the log has lost changes since the last call, numbers are
     /// skipped first.
     pub(super) async fn checked_head(&self, session: &mut Session) -> Result<Head, StoreError> {
-        let mut seen = self.seen.lock().await;
+        let mut seen = self.log_watermark.lock().await;
         let mut head = self.stored_head(session).await?;
         // NOTE: read the newest log entry after `head`, which says how far consumers may read the
         // log. In the other order, `head` could include entries after `newest`, and the next call
         // would not notice if they were lost.
-        let mut newest = find(session, Statement::new(&NEWEST, [])).await?;
+        let mut newest =
+            find_fingerprint(session, Statement::new(&SELECT_NEWEST_ENTRY, [])).await?;
         if seen.is_lost(self, session, &head, newest).await? {
             // Log entries that this process has seen are gone, for example after a restore. Make
             // the log's ids jump far ahead, so that no id is used twice. Do that before reporting
@@ -103,10 +104,10 @@ impl Store {
                 "the database has gone back in time and lost changes; clearing the caches. \
                  Consumers of the change feed must start again with a new cursor"
             );
-            self.setbacks.report();
-            *seen = Seen::default();
+            self.data_loss.report();
+            *seen = LogWatermark::default();
             head = self.stored_head(session).await?;
-            newest = find(session, Statement::new(&NEWEST, [])).await?;
+            newest = find_fingerprint(session, Statement::new(&SELECT_NEWEST_ENTRY, [])).await?;
         }
         seen.number = head.newest;
         seen.entry = newest.or(seen.entry);
@@ -117,35 +118,37 @@ impl Store {
     /// past `seen`.
     async fn skip_numbers(&self, seen: Option<u64>) -> Result<(), StoreError> {
         let mut session = self.transactions.session().await?.begin().await?;
-        let account = if self.has_log_gaps() {
-            Some(Account::lock(&mut session, &ChangeCursor::default()).await?)
+        let ledger = if self.has_log_gaps() {
+            Some(PruningLedger::lock(&mut session, &ChangeCursor::default()).await?)
         } else {
             None
         };
-        let noted = match &account {
-            Some(account) => account.newest_pruned(),
-            None => sqlite_head(&mut session).await?.pruned.newest(),
+        let noted = match &ledger {
+            Some(ledger) => ledger.newest_pruned(),
+            None => read_sqlite_head(&mut session).await?.pruned.newest(),
         };
-        if seen.is_some_and(|seen| noted >= seen + STRIDE / 2) {
+        if seen.is_some_and(|seen| noted >= seen + MIN_SKIP_DISTANCE / 2) {
             return session.rollback().await;
         }
         // Raise the log's next id far above all known ids, and at least to the current time in
         // microseconds. The time matters if the same backup is restored twice: the backup does not
         // know the ids that were used after the first restore, but the clock has passed them.
         let known = self.stored_head(&mut session).await?.newest;
-        let now = facts::since_1970(session.now().await?).as_micros();
+        let now = facts::since_epoch(session.now().await?).as_micros();
         let now = u64::try_from(now).unwrap_or_default();
-        let skipped = now.max(known.max(seen.unwrap_or(0)) + STRIDE);
+        let skipped = now.max(known.max(seen.unwrap_or(0)) + MIN_SKIP_DISTANCE);
         let request_id = format!("skipped {skipped}");
-        let raise = Statement::new(&RAISE_COUNTER, [skipped.into(), skipped.into()]);
-        let delete = Statement::new(&DELETE, [skipped.into()]);
+        let raise = Statement::new(&INSERT_PLACEHOLDER_ENTRY, [skipped.into(), skipped.into()]);
+        let delete = Statement::new(&DELETE_PLACEHOLDER_ENTRY, [skipped.into()]);
         session
             .run(&[raise.bind(request_id.as_str()), delete])
             .await?;
-        if let Some(account) = account {
-            account.restart_at(&mut session, skipped).await?;
+        if let Some(ledger) = ledger {
+            ledger.restart_at(&mut session, skipped).await?;
         } else {
-            session.execute(facts::write("skipped", skipped)).await?;
+            session
+                .execute(facts::upsert_fact("skipped", skipped))
+                .await?;
         }
         session.commit().await
     }
@@ -159,19 +162,19 @@ impl Head {
         let missed = self.pruned.without(cursor);
         missed.ranges().first().is_some_and(|first| {
             let is_single = first.end == first.start + 1;
-            is_single && first.start >= STRIDE && first.start > cursor.newest() + 1
+            is_single && first.start >= MIN_SKIP_DISTANCE && first.start > cursor.newest() + 1
         })
     }
 }
 
-impl Seen {
+impl LogWatermark {
     /// Whether the log has lost something that was seen, other than by pruning.
     async fn is_lost(
         &self,
         store: &Store,
         session: &mut Session,
         head: &Head,
-        newest: Option<Mark>,
+        newest: Option<EntryFingerprint>,
     ) -> Result<bool, StoreError> {
         let reuses_numbers = newest.is_some_and(|entry| head.pruned.contains(entry.id));
         if head.newest < self.number || reuses_numbers {
@@ -180,11 +183,19 @@ impl Seen {
         let Some(entry) = self.entry.filter(|entry| Some(*entry) != newest) else {
             return Ok(false);
         };
-        if let Some(found) = find(session, Statement::new(&BY_NUMBER, [entry.id.into()])).await? {
+        if let Some(found) = find_fingerprint(
+            session,
+            Statement::new(&SELECT_ENTRY_BY_ID, [entry.id.into()]),
+        )
+        .await?
+        {
             return Ok(found != entry);
         }
-        let record = Statement::new(&WAS_PRUNED, [entry.stock_id.into(), entry.version.into()]);
-        if !session.all(record).await?.is_empty() {
+        let record = Statement::new(
+            &SELECT_RECORD_IF_PRUNED,
+            [entry.stock_id.into(), entry.version.into()],
+        );
+        if !session.fetch_all(record).await?.is_empty() {
             return Ok(false);
         }
         // The entry that this process saw earlier is no longer in the log. It counts as lost unless
@@ -195,13 +206,21 @@ impl Seen {
     }
 }
 
-async fn find(session: &mut Session, statement: Statement<'_>) -> Result<Option<Mark>, StoreError> {
-    session.all(statement).await?.first().map(mark).transpose()
+async fn find_fingerprint(
+    session: &mut Session,
+    statement: Statement<'_>,
+) -> Result<Option<EntryFingerprint>, StoreError> {
+    session
+        .fetch_all(statement)
+        .await?
+        .first()
+        .map(parse_fingerprint)
+        .transpose()
 }
 
-fn mark(row: &Row) -> Result<Mark, StoreError> {
-    Ok(Mark {
-        id: row.serial()?,
+fn parse_fingerprint(row: &Row) -> Result<EntryFingerprint, StoreError> {
+    Ok(EntryFingerprint {
+        id: row.row_id()?,
         stock_id: row.unsigned("stock_id")?,
         version: row.unsigned("version")?,
         created_at: row.unsigned("created_at")?,

@@ -94,11 +94,11 @@ pub struct Store {
     /// Set once this process has seen an order with a record outside the default warehouse.
     pub(crate) has_holds_elsewhere: AtomicBool,
     data_loss: DataLossSignal,
-    /// How far the log had come at the latest head of the feed.
+    /// The furthest point in the log that this process has seen, used to detect lost changes.
     log_watermark: Mutex<LogWatermark>,
 }
 
-/// The statements that a request can need outside of its transaction.
+/// The queries that requests run outside their transaction. Concurrent requests share each one.
 #[derive(Debug, Default)]
 struct SharedQueries {
     records: SharedQuery<StockKey, HashSet<StockKey>>,
@@ -120,7 +120,7 @@ pub struct Access {
     pub lease: Duration,
     /// How writers are ordered. The default is row locks.
     pub writers: Writers,
-    /// Most connections to a server; 32 by default.
+    /// The maximum number of connections to a server; 32 by default.
     pub connections: u32,
 }
 
@@ -129,8 +129,8 @@ pub struct Access {
 pub enum Writers {
     /// Row locks only. Many writers may queue for a row.
     Queue,
-    /// Leases. If a row is locked all the same, its writer has no lease or has lost it. Other
-    /// writers do not wait long for the row, because they have other rows to write.
+    /// Leases. If a row is locked anyway, its writer either has no lease or has lost it. Other
+    /// writers wait only briefly for that row, because they have other rows to write.
     HoldLeases,
 }
 
@@ -144,7 +144,8 @@ impl Default for Access {
     }
 }
 
-/// Opens a database. Makes a SQLite file that is missing, but no tables: see [`Store::migrate`].
+/// Opens a database. A missing SQLite file is created, but its tables are not: see
+/// [`Store::migrate`].
 pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
     open_with(url, Access::default()).await
 }
@@ -156,7 +157,7 @@ pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, 
     Ok(store_with_pools(url, pools, data_loss))
 }
 
-/// Like [`open`], but neither makes nor changes a SQLite file. So the file can be a backup.
+/// Like [`open`], but never creates or modifies a SQLite file, so it is safe to use on a backup.
 #[cfg(feature = "service")]
 pub(crate) async fn open_for_reading(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
     let DatabaseUrl::Sqlite(file) = url else {
@@ -180,8 +181,8 @@ fn store_with_pools(url: &DatabaseUrl, pools: [Pool; 2], data_loss: DataLossSign
     })
 }
 
-/// A record, and the sums of its log and its holds, at one moment. `None` if there is no such
-/// record.
+/// Returns a consistent snapshot of a record and the sums of its log and its holds, or `None` if
+/// there is no such record.
 pub async fn audit(store: &Store, key: StockKey) -> Result<Option<Audit>, StoreError> {
     let session = store.begin().await?.session.allow_read_only_server();
     let mut transaction = Transaction { session };
@@ -210,8 +211,8 @@ pub enum Creation {
     Existing(StockRecord),
 }
 
-/// A lock that only one instance can have: see [`Store::expiry_lock`]. It ends with its connection,
-/// also on drop.
+/// A lock that only one instance can hold at a time: see [`Store::expiry_lock`]. It is released
+/// when its connection closes, including on drop.
 #[derive(Debug)]
 pub struct DatabaseLock(Option<MySqlConnection>);
 
@@ -227,13 +228,13 @@ impl DatabaseLock {
 }
 
 impl Store {
-    /// Its URL. `Display` hides the password.
+    /// The database's URL. `Display` hides the password.
     pub fn url(&self) -> &DatabaseUrl {
         &self.url
     }
 
-    /// Names the database, whichever address leads to it. `None` while two hosts take writes, and
-    /// so neither is in use.
+    /// Identifies the database, regardless of the address used to reach it. Returns `None` while
+    /// two hosts take writes, because neither is in use then.
     pub(crate) fn identity(&self) -> Option<String> {
         match &self.reads {
             Pool::MySql(server) => server.identity(),
@@ -241,7 +242,7 @@ impl Store {
         }
     }
 
-    /// Changes whenever the database may have lost changes.
+    /// Returns a receiver that is notified whenever the database may have lost changes.
     pub(crate) fn setbacks(&self) -> watch::Receiver<()> {
         self.data_loss.subscribe()
     }
@@ -264,7 +265,7 @@ impl Store {
         self.transactions.size()
     }
 
-    /// All that a reading statement finds.
+    /// Runs a query on the read pool, and converts each row of the result with `read`.
     async fn find<T>(
         &self,
         statement: Statement<'_>,
@@ -276,8 +277,8 @@ impl Store {
         found.iter().map(read).collect()
     }
 
-    /// What a statement finds. Its last value is how many rows it may return: one more than fit, to
-    /// see whether there is another page.
+    /// Runs a query whose last parameter is its row limit, and returns a page. The limit is one
+    /// more than the page size, to find out whether another page follows.
     async fn find_page<T>(
         &self,
         statement: Statement<'_>,
@@ -291,7 +292,7 @@ impl Store {
         Ok(Page::new(found, size, cursor))
     }
 
-    /// Executes a single statement in a transaction. Returns how many rows it has found.
+    /// Executes a single statement in a transaction. Returns the number of rows it matched.
     async fn execute(&self, statement: Statement<'_>) -> Result<u64, StoreError> {
         let mut session = self.transactions.session().await?.begin().await?;
         let found = session.execute(statement).await?;
@@ -308,8 +309,8 @@ impl Store {
         Ok(())
     }
 
-    /// The current time on the database's clock. That clock dates everything that is stored, so it
-    /// must also measure every age. SQLite uses the clock of this machine.
+    /// The current time on the database's clock. All stored timestamps come from that clock, so
+    /// ages must be measured against it too. SQLite uses the clock of this machine.
     pub(crate) async fn now(&self) -> Result<SystemTime, StoreError> {
         let mut session = self.reads.session().await?;
         let now = session.now().await?;
@@ -317,8 +318,9 @@ impl Store {
         Ok(now)
     }
 
-    /// The lock for unlocking expired holds, among all instances on this database. `None` while
-    /// another instance has it. Always granted for SQLite, where all instances are on one machine.
+    /// Tries to take the lock that lets only one instance on this database unlock expired holds.
+    /// Returns `None` while another instance holds it. Always granted for SQLite, where all
+    /// instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.transactions {
             Pool::MySql(server) => mysql::expiry_lock(&server.pool()?).await,
@@ -326,8 +328,8 @@ impl Store {
         }
     }
 
-    /// The server's settings under which it may lose commits in a crash, each with its value and
-    /// what is durable.
+    /// Lists the server settings that could lose commits in a crash, each with its current value
+    /// and the value that is durable.
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
         match &self.reads {
             Pool::MySql(server) => mysql::durability_warnings(&server.pool()?).await,

@@ -46,14 +46,14 @@ pub(crate) struct Locked {
 
 impl Transaction {
     /// Locks rows, and reads what the requests need. Returns `None` if other transactions keep rows
-    /// locked for longer than a short or medium wait. The transaction can go on then.
+    /// locked for longer than a short or medium wait. The transaction is still usable in that case.
     ///
     /// That is usually one round trip. A second one follows if the first shows an order with very
     /// many holds, or an order whose customer the requests have not named.
     ///
-    /// NOTE: the reads must be statements of their own. A statement sees the database as of its
-    /// start. So a read inside the locking statement would miss what the previous holder of a row
-    /// has committed during the wait.
+    /// NOTE: the reads must be separate statements. A statement sees the database as it was when
+    /// the statement started, so a read inside the locking statement would miss whatever the row's
+    /// previous lock holder committed during the wait.
     pub(crate) async fn lock_and_read(
         &mut self,
         needs: Needs<'_>,

@@ -1,5 +1,5 @@
-//! Compares every record with its log and its holds, as of one moment. It locks no row, and writes
-//! nothing.
+//! Compares every record with its log and its holds, using a single snapshot. The check locks no
+//! rows and writes nothing.
 //!
 //! Each table is read in the order of its primary key, and each row is added to the tally of its
 //! record. Reading record by record instead would cost a disk access for each entry, once the log
@@ -24,9 +24,9 @@ const MAX_RECORDS_PER_PASS: usize = 200_000;
 /// What a check reports while it runs.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// A pass has read so many records, and expects about so many log entries for them.
+    /// A pass has read `records` records, and expects about `entries` log entries for them.
     Comparing { records: u64, entries: u64 },
-    /// So many more rows of a table were read.
+    /// Another `rows` rows of a table were read.
     Read { what: &'static str, rows: u64 },
     /// A record is not consistent.
     Differs {
@@ -34,7 +34,7 @@ pub(crate) enum Event {
         warehouse_id: i64,
         differences: Vec<Difference>,
     },
-    /// The records of a variant have at least these two products.
+    /// A variant's records belong to different products, two of which are in `ids`.
     SeveralProducts { variant: Variant, ids: [i64; 2] },
 }
 

@@ -1,4 +1,4 @@
-//! Conflicts that this program finds itself, without an error of the database.
+//! Conflicts that this program detects itself, rather than ones that the database reports.
 
 use std::sync::Arc;
 

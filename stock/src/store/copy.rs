@@ -1,7 +1,7 @@
 //! Copies a SQLite file into an empty database on MySQL or MariaDB.
 //!
-//! Rows keep their numbers, so request ids, holds and cursors of the feed keep their meaning. A
-//! mark in the target stops every instance from starting there, until both sides were compared.
+//! Rows keep their ids, so request ids, holds and feed cursors stay valid. A mark in the target
+//! prevents any instance from starting there until the target has been compared with the source.
 
 mod feed;
 mod rows;
@@ -28,11 +28,11 @@ const ROWS_PER_BATCH: usize = 1_000;
 pub(crate) enum Progress<'a> {
     /// The rows of an earlier, unfinished copy are being deleted.
     Clearing,
-    /// So many rows are about to be copied.
+    /// Copying is about to start, for a total of `rows` rows.
     Copying { rows: u64 },
-    /// So many rows are about to be compared.
+    /// The comparison is about to start, for a total of `rows` rows.
     Comparing { rows: u64 },
-    /// So many more rows were copied or compared.
+    /// Another `rows` rows were copied or compared.
     Advanced { rows: u64 },
     /// A whole table was copied.
     Copied { table: &'a str, rows: u64 },
@@ -59,7 +59,7 @@ pub(crate) async fn copy(
     Ok(rows)
 }
 
-/// Does all work on a target that has its mark.
+/// Copies all tables and compares the result. The target must already be marked as unfinished.
 async fn copy_and_verify(
     tables: &[CopiedTable],
     mut source: Source,

@@ -11,7 +11,7 @@ use crate::domain::record::{RowWrite, StockRecord};
 use crate::domain::request::RequestId;
 
 impl Store {
-    /// Makes a record. All its units are available. A record that exists is left as it is.
+    /// Creates a record with all its units available. An existing record is left unchanged.
     pub async fn create(
         &self,
         product_id: Id,
@@ -39,9 +39,9 @@ impl Store {
     }
 
     /// Inserts bindings, records and their first log entries. Returns the records, sorted by key.
-    /// [`StoreError::Conflict`] if a SKU, a variant or a record is there already.
+    /// Fails with [`StoreError::Conflict`] if a SKU, a variant or a record already exists.
     ///
-    /// Both lists must be sorted, so that concurrent creators wait for each other in one order.
+    /// Both lists must be sorted, so that concurrent creators take their locks in the same order.
     pub(crate) async fn insert(
         &self,
         bindings: &[Binding],
@@ -116,7 +116,7 @@ impl Transaction {
     }
 }
 
-/// The log has the creation of a record as a reset from nothing.
+/// The creation of a record is logged as a reset from zero.
 fn creation_entry(record: &StockRecord) -> LogEntry {
     LogEntry {
         stock_id: record.id,

@@ -1,14 +1,15 @@
 //! The table `stock_customer_orders`: the customer of an order, the checks of its limits, and the
 //! [revisions](CustomerRow::revision) of its cart.
 //!
-//! A check adds a row with the customer's next turn, which the database rejects if another
-//! transaction has taken that turn. So checks exclude each other, also on different nodes of a
-//! cluster.
+//! Each limit check inserts a row with the customer's next sequence number, its `turn`. The
+//! database rejects the row if another transaction has already taken that turn, so checks are
+//! mutually exclusive, even on different nodes of a cluster.
 //!
-//! A transaction keeps shared locks on the rows that it has read, so that pruning waits for it.
-//! Otherwise an order could lose its first row and stop counting, or two checks could count on from
-//! different turns. SQLite has only one writer. Galera does not replicate these locks, so there
-//! both must use the same node.
+//! A transaction holds shared locks on the rows that it has read, so that pruning waits for it.
+//! Otherwise an order could lose its first row and no longer count towards the limit, or two checks
+//! could continue from different turns. SQLite needs no such locks, because it has only one writer.
+//! Galera does not replicate these locks, so there the transaction and the pruning must use the
+//! same node.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,7 @@ use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::request::{Customer, OrderId, OrderKind, Request};
 
-/// Makes a statement that finds and locks rows by one column, from that column and its index.
+/// Builds a statement that finds and locks rows by one column, given the column and its index.
 ///
 /// NOTE: the inner query locks nothing, and so sees only committed rows. A locking search would
 /// wait for a row that a frozen instance has inserted, and delay all requests of its transaction.
@@ -57,8 +58,8 @@ const DELETE_ROWS_OF_ORDERS: Sql = Sql {
         WHERE order_id IN (SELECT ", unhex!(sqlite, "value ->> 0"), " FROM json_each(?))"),
 };
 
-/// The search for the rows that some requests need. It is empty while they have nothing to do with
-/// customers.
+/// Works out which customer rows a set of requests needs. It selects nothing unless the requests
+/// involve customers.
 pub(super) struct CustomerSearch<'a> {
     requests: &'a [&'a Request],
     /// The orders that may lock units, and have a customer or get one.
@@ -110,8 +111,9 @@ impl<'a> CustomerSearch<'a> {
         statements
     }
 
-    /// Takes what was found. Returns true if the search must be repeated: it shows customers or
-    /// limits that the requests have not named, or an order was pruned meanwhile.
+    /// Extends the search based on the rows found so far. Returns true if the search must be
+    /// repeated, because the rows reveal customers or limits that the requests did not name, or
+    /// because an order was pruned in the meantime.
     pub(super) fn widen(&mut self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
         if self.has_pruned_order(holds, rows) {
             return true;

@@ -1,4 +1,4 @@
-//! The errors of databases, sorted by what the caller can do about them.
+//! Database errors, classified by what the caller can do about them.
 
 use std::sync::Arc;
 
@@ -121,12 +121,12 @@ impl StoreError {
         mysql_error_number(error).is_some_and(|number| STATEMENT_TIMEOUT_ERRORS.contains(&number))
     }
 
-    /// Whether a statement on MySQL or MariaDB has waited in vain for a lock of another session.
+    /// Whether a statement on MySQL or MariaDB timed out waiting for another session's lock.
     pub(crate) fn is_lock_timeout(&self) -> bool {
         matches!(self, Self::Conflict(Some(error)) if mysql_error_number(error) == Some(LOCK_TIMEOUT_ERROR))
     }
 
-    /// Whether the database user lacks a right on a table or a column.
+    /// Whether the database user lacks a privilege on a table or a column.
     pub(crate) fn is_denied(&self) -> bool {
         let Self::Other(error) = self else {
             return false;
@@ -147,7 +147,7 @@ impl StoreError {
         }
     }
 
-    /// Whether there is a row with this key already.
+    /// Whether the statement failed because of a duplicate key.
     pub(super) fn is_unique_violation(&self) -> bool {
         let Self::Other(error) = self else {
             return false;
@@ -191,10 +191,10 @@ impl From<MigrateError> for StoreError {
     }
 }
 
-/// Turns a response into an error.
+/// Wraps a driver error in one of the [`StoreError`] variants.
 type ErrorConstructor = fn(Arc<Driver>) -> StoreError;
 
-/// A statement took longer than it was allowed to, in MariaDB and in MySQL.
+/// The error numbers for an exceeded statement time limit, in MariaDB and MySQL respectively.
 const STATEMENT_TIMEOUT_ERRORS: [u16; 2] = [1969, 3024];
 
 /// `ER_LOCK_WAIT_TIMEOUT`, for rows and for tables.
@@ -203,7 +203,7 @@ const LOCK_TIMEOUT_ERROR: u16 = 1205;
 /// `ER_TABLEACCESS_DENIED_ERROR` and `ER_COLUMNACCESS_DENIED_ERROR`.
 const ACCESS_DENIED_ERRORS: [u16; 2] = [1142, 1143];
 
-/// The number of the error, if it is a response of MySQL or MariaDB.
+/// The server's error number, if the error comes from MySQL or MariaDB.
 fn mysql_error_number(error: &Driver) -> Option<u16> {
     let response = error.as_database_error()?;
     Some(response.try_downcast_ref::<MySqlDatabaseError>()?.number())
@@ -219,8 +219,8 @@ fn classify(reported: &(dyn DatabaseError + 'static)) -> ErrorConstructor {
     classify_sqlite(code.unwrap_or(0), reported.message())
 }
 
-/// Sorts the responses of MySQL, MariaDB, Galera and proxies by number. Some numbers have several
-/// meanings, so the text decides.
+/// Classifies errors from MySQL, MariaDB, Galera and proxies by their number. Where a number has
+/// several meanings, the message decides.
 fn classify_mysql(number: u16, message: &str) -> ErrorConstructor {
     let says = |words: &[&str]| words.iter().any(|word| message.contains(word));
     match number {
@@ -272,8 +272,8 @@ fn classify_mysql(number: u16, message: &str) -> ErrorConstructor {
     }
 }
 
-/// Sorts the responses of SQLite by the primary result code, which is the low byte of the extended
-/// one.
+/// Classifies SQLite errors by their primary result code, which is the low byte of the extended
+/// code.
 fn classify_sqlite(code: u32, message: &str) -> ErrorConstructor {
     match code & 0xff {
         // SQLITE_BUSY, SQLITE_LOCKED and SQLITE_PROTOCOL mean a conflict with another process.

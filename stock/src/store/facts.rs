@@ -15,13 +15,13 @@ const UPSERT_FACT: Sql = Sql {
 const SHARED_CACHE_FACT: &str = "shared_cache";
 
 impl Store {
-    /// Notes that this instance uses a shared cache.
+    /// Records that this instance uses a shared cache, along with the current time.
     pub(crate) async fn note_shared_cache(&self) -> Result<(), StoreError> {
         let note = upsert_fact(SHARED_CACHE_FACT, since_epoch(self.now().await?).as_secs());
         self.execute(note).await.map(drop)
     }
 
-    /// Whether an instance has noted a shared cache within this time.
+    /// Whether any instance has recorded that it uses a shared cache in the last `within`.
     pub(crate) async fn has_shared_cache(&self, within: Duration) -> Result<bool, StoreError> {
         let noted = self.find(select_fact(SHARED_CACHE_FACT), |row| row.unsigned("number"));
         let Some(noted) = noted.await?.pop() else {
@@ -31,9 +31,9 @@ impl Store {
         Ok(noted >= earliest.as_secs())
     }
 
-    /// Commits a change of no consequence. A primary without its replica or its majority accepts
-    /// statements, and never finishes a commit. Further trials then wait for the row, and give up,
-    /// so they do not fill the server.
+    /// Commits a dummy change to test whether commits finish. A primary that has lost its replica
+    /// or its majority accepts statements, but never finishes a commit. Later trials then time out
+    /// waiting for the row lock, so they do not pile up on the server.
     #[cfg(feature = "service")]
     pub(super) async fn trial_commit(&self) -> Result<(), StoreError> {
         // A new value each time gives the server something to commit.

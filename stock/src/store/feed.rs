@@ -1,9 +1,9 @@
 //! The change feed: every log entry once, and those of a record in the order of their versions.
 //!
-//! A transaction takes the numbers of its entries before other sessions can see them. So an entry
-//! may appear between older ones, and the numbers of a transaction that is rolled back stay unused.
+//! A transaction takes the numbers (ids) of its entries before other sessions can see them. So an
+//! entry may appear between older ones, and the numbers of a rolled-back transaction stay unused.
 //! The *head* is the set of numbers whose fate is known. A consumer gets the entries that are in
-//! the head and not in its cursor.
+//! the head but not in its cursor.
 
 mod cursor;
 mod data_loss;
@@ -22,11 +22,10 @@ use crate::domain::log::NotedEntry;
 pub(crate) use self::cursor::ChangeCursor;
 pub(super) use self::data_loss::LogWatermark;
 
-/// Most entries of one response.
 const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
 
-/// SQLite remembers the newest number of an empty log. Its numbers have no gaps, and its commits
-/// are on disk before they are visible.
+/// SQLite needs no stored head: it remembers the newest number even when the log is empty, its
+/// numbers have no gaps, and its commits are on disk before they are visible.
 const SELECT_SQLITE_LOG_BOUNDS: Sql = Sql::portable(
     "SELECT (SELECT MIN(id) FROM product_stock_logs) AS oldest,
         COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest,
@@ -45,7 +44,7 @@ pub(crate) struct Head {
 }
 
 impl Head {
-    /// Whether the log had come as far as this cursor.
+    /// Whether the log has reached this cursor's newest number.
     pub(crate) fn knows(&self, cursor: &ChangeCursor) -> bool {
         cursor.newest() <= self.newest
     }
@@ -54,20 +53,20 @@ impl Head {
 /// Log entries after a cursor, and the next cursor.
 #[derive(Debug)]
 pub(crate) struct Changes {
-    /// Sorted by number, and so those of a record by version.
+    /// Sorted by number, which also puts each record's entries in version order.
     pub(crate) entries: Vec<NotedEntry>,
     pub(crate) next: ChangeCursor,
 }
 
 impl Store {
-    /// Whether the numbers of the log can have gaps. Then [`feed_head`](Self::feed_head) reads all
-    /// numbers that are new since its last call at any instance.
+    /// Whether the log's numbers can have gaps. If so, [`feed_head`](Self::feed_head) has to read
+    /// every number added since any instance last called it.
     pub(crate) fn has_log_gaps(&self) -> bool {
         matches!(self.reads, Pool::MySql(..))
     }
 
-    /// Returns the present head. `earlier` is an earlier result, or the default: it saves a commit
-    /// if nothing is new.
+    /// Returns the current head. Pass a previous result (or the default) as `earlier`, which saves
+    /// a commit if nothing has changed since.
     pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
         // Use one connection for all steps, so that the call fails if the server restarts between a
         // read and the commit.

@@ -1,15 +1,15 @@
-//! Finds the rights that the database user lacks. A user with rights on single tables has none on a
-//! new table.
+//! Finds the privileges that the database user lacks. A user with per-table privileges has none on
+//! a newly added table.
 //!
-//! The server checks the rights for a statement when it prepares it. So nothing has to run, and
-//! rights count wherever they come from, such as a role.
+//! The server checks privileges when it prepares a statement. So nothing has to be executed, and
+//! privileges count wherever they come from, such as a role.
 
 use sqlx::mysql::MySqlDatabaseError;
 
 use self::Right::{Delete, Insert, Select, Update};
 use super::{DatabaseUrl, Store, StoreError};
 
-/// The rights without which orders or probes fail.
+/// The privileges without which orders or probes fail.
 pub(crate) const FOR_ORDERS: &[Grant] = &[
     grant_on("_sqlx_migrations", "version", &[Select]),
     grant_on("stock_skus", "sku", &[Select]),
@@ -21,10 +21,10 @@ pub(crate) const FOR_ORDERS: &[Grant] = &[
     grant_on("stock_lock_nodes", "id", &[Select, Update]),
 ];
 
-/// The rights for forwarding and for the change feed.
+/// The privileges that forwarding and the change feed need.
 ///
-/// The rights to create records, to rename SKUs and to prune are in neither list. An operator may
-/// withhold them on purpose.
+/// The privileges to create records, rename SKUs and prune are in neither list, because an operator
+/// may withhold them on purpose.
 pub(crate) const FOR_BACKGROUND: &[Grant] = &[
     grant_on("stock_feed", "name", &[Select, Insert, Update]),
     grant_on("stock_facts", "name", &[Select, Insert, Update, Delete]),
@@ -38,7 +38,7 @@ pub(crate) const FOR_BACKGROUND: &[Grant] = &[
 /// `ER_TABLEACCESS_DENIED_ERROR`.
 const TABLE_ACCESS_DENIED_ERROR: u16 = 1142;
 
-/// Rights on a table.
+/// The privileges needed on one table.
 #[derive(Debug)]
 pub(crate) struct Grant {
     table: &'static str,
@@ -64,7 +64,8 @@ const fn grant_on(table: &'static str, column: &'static str, rights: &'static [R
 }
 
 impl Grant {
-    /// Returns a text that needs these rights on the table, and runs no statement on it.
+    /// Builds SQL that requires these privileges on the table, but only prepares statements without
+    /// running them.
     fn probe_sql(&self, rights: &[Right]) -> String {
         let Self { table, column, .. } = self;
         let statements = rights.iter().map(|right| match right {
@@ -80,8 +81,8 @@ impl Grant {
 }
 
 impl Store {
-    /// Returns what the user lacks of these grants, such as `SELECT, INSERT ON stock_holds`. That
-    /// takes one round trip if nothing is missing.
+    /// Returns the privileges in `grants` that the database user lacks, such as `SELECT, INSERT ON
+    /// stock_holds`. This takes one round trip if none are missing.
     pub(crate) async fn missing_grants(&self, grants: &[Grant]) -> Result<Vec<String>, StoreError> {
         let mut missing = Vec::new();
         if matches!(self.url, DatabaseUrl::Sqlite(_)) {

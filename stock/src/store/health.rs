@@ -1,4 +1,4 @@
-//! The gauges that say whether the database works, also while no request needs it.
+//! The gauges that say whether the database works, even while no request is using it.
 
 use std::time::Duration;
 
@@ -41,12 +41,12 @@ impl Store {
         }
     }
 
-    /// Whether the server accepts statements, but finishes no commit.
+    /// Whether the server accepts statements but never finishes a commit.
     pub(crate) fn commits_hang(&self) -> bool {
         self.transactions.commits().are_hanging()
     }
 
-    /// Whether the latest write has found no space.
+    /// Whether the latest write ran out of space.
     pub(crate) fn is_full(&self) -> bool {
         self.transactions.commits().is_full()
     }
@@ -60,7 +60,8 @@ impl Store {
     /// commits finish.
     async fn check_writes(&self) -> Result<(), StoreError> {
         if matches!(self.url, DatabaseUrl::Sqlite(_)) {
-            // Only read from a working SQLite, where a write would wait behind the real writes.
+            // While SQLite is healthy, only read, because a trial write would queue behind the real
+            // writes.
             self.agreed_lock_nodes().await?;
             if !self.is_full() && !self.commits_hang() {
                 return Ok(());
@@ -73,8 +74,9 @@ impl Store {
         Ok(())
     }
 
-    /// A trial hangs if it does not finish, or waits in vain behind an earlier trial. Most other
-    /// errors do not count, because orders need no right on the table of the trial.
+    /// A trial counts as hanging if it does not finish, or if it times out waiting behind an
+    /// earlier trial. Most other errors are ignored, because orders need no privileges on the table
+    /// that the trial writes to.
     async fn run_trial_commit(&self) {
         let commits = self.transactions.commits();
         match timeout(TRIAL_COMMIT_TIMEOUT, self.trial_commit()).await {

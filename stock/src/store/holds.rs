@@ -1,7 +1,8 @@
-//! The table `stock_holds`: what each order holds of a record. The lock on the record's row guards
-//! its holds too.
+//! The table `stock_holds`: what each order holds of a record. The lock on the record's row also
+//! protects its holds.
 
-/// Makes a statement that reads holds, from what follows the columns. It calls the table `h`.
+/// Builds a query for holds, given the SQL that follows the column list. The table must be aliased
+/// as `h`.
 macro_rules! select_holds {
     ($mysql:expr, $sqlite:expr) => {
         Sql {
@@ -14,8 +15,8 @@ macro_rules! select_holds {
     };
 }
 
-/// Like [`select_holds`], for a [`HoldRow`](crate::domain::hold_row::HoldRow): from the tables, and
-/// from what follows them.
+/// Like [`select_holds`], but for a [`HoldRow`](crate::domain::hold_row::HoldRow). Takes the tables
+/// for each dialect, and the SQL that follows them.
 macro_rules! select_hold_rows {
     ($mysql:expr, $sqlite:expr, $rest:literal) => {
         select_holds!(
@@ -48,7 +49,6 @@ use super::{Store, StoreError, Transaction};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
 use crate::domain::request::OrderId;
 
-/// Holds by their order and the number of their record.
 const SELECT_HOLDS_BY_RECORD_AND_ORDER: Sql = select_holds!(
     concat!(
         "FROM (SELECT o, s FROM JSON_TABLE(?, '$[*]' COLUMNS (
@@ -72,7 +72,7 @@ const SUM_HOLDS_OF_RECORD: Sql = Sql::portable(
 );
 
 impl Store {
-    /// The holds of these orders of the records with these numbers, also closed ones. Locks
+    /// Returns the holds for these pairs of record id and order, including closed holds. Locks
     /// nothing.
     pub(crate) async fn find_holds(
         &self,
@@ -94,7 +94,7 @@ impl Store {
 }
 
 impl Transaction {
-    /// The holds of these orders of these records, also closed ones.
+    /// Returns the holds for these pairs of record id and order, including closed holds.
     pub async fn find_holds(&mut self, places: &[(u64, OrderId)]) -> Result<Vec<Hold>, StoreError> {
         self.find(select_by_record_and_order(places), parse_hold)
             .await

@@ -1,4 +1,4 @@
-//! The table `stock_instances`: where the instances listen that take forwarded requests.
+//! The table `stock_instances`: the addresses of the instances that accept forwarded requests.
 
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};

@@ -1,5 +1,5 @@
 //! The lock nodes that all instances on a database share. Instances with different nodes do not
-//! take turns, and only the database keeps their changes apart.
+//! take turns, so only the database isolates their changes from each other.
 
 use std::time::Duration;
 
@@ -59,8 +59,8 @@ impl LockNodes {
 }
 
 impl Store {
-    /// The lock nodes that the instances on this database have agreed on: `mine`, if there were
-    /// none.
+    /// Returns the lock nodes that the instances on this database have agreed on. If there are none
+    /// yet, stores and returns `mine`.
     pub async fn agree_on_lock_nodes(&self, mine: &LockNodes) -> Result<LockNodes, StoreError> {
         if let Some(agreed) = self.agreed_lock_nodes().await? {
             return Ok(agreed);

@@ -23,12 +23,11 @@ use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 
-/// How many entries one statement adds. With the longest notes they have two megabytes, which every
-/// server accepts.
+/// Even with the longest notes, this many entries take two megabytes, which every server accepts.
 const MAX_ENTRIES_PER_INSERT: usize = 1_000;
 
-/// NOTE: on MySQL and MariaDB the rows must follow `VALUES`. An `INSERT … SELECT` skips numbers,
-/// which the change feed takes for gaps. The feed also finds running statements by the pattern
+/// NOTE: on MySQL and MariaDB the rows must follow `VALUES`. An `INSERT … SELECT` skips ids, which
+/// the change feed would treat as gaps. The feed also finds running statements by the pattern
 /// `%INSERT%product_stock_logs%`.
 const INSERT_ENTRIES: Sql = Sql {
     mysql: concat!("INSERT INTO product_stock_logs (", log_columns!(), ") VALUES ?"),
@@ -46,7 +45,8 @@ const SELECT_ENTRIES_OF_REQUEST: Sql = Sql::portable(concat!(
     "FROM product_stock_logs WHERE request_id = ?"
 ));
 
-/// Not sorted: no row is locked, and MariaDB would need a temporary file.
+/// The result is unsorted, because this query locks no rows, and MariaDB would need a temporary
+/// file to sort it.
 const SELECT_ENTRIES_OF_REQUESTS: Sql = Sql {
     mysql: concat!(
         "SELECT ",
@@ -72,7 +72,6 @@ const SELECT_REQUEST_AGE: Sql = Sql {
         FROM product_stock_logs WHERE request_id = ? AND position = 0",
 };
 
-/// Removes log entries by number.
 const DELETE_ENTRIES: Sql = Sql {
     mysql: "DELETE product_stock_logs
         FROM (SELECT i FROM JSON_TABLE(?, '$[*]' COLUMNS (i BIGINT PATH '$[0]')) AS listed
@@ -82,8 +81,8 @@ const DELETE_ENTRIES: Sql = Sql {
 };
 
 impl Store {
-    /// The log entries of these requests: those of one request together and in order. Locks
-    /// nothing, so a request that is being applied may appear a moment later.
+    /// Returns the log entries of these requests, grouped by request and in order within each.
+    /// Locks nothing, so a request that is being applied may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(
             self.find(select_by_requests(ids), parse_entry).await?,
@@ -102,8 +101,8 @@ impl Store {
 }
 
 impl Transaction {
-    /// The log entries of these requests: those of one request together and in order. If the rows
-    /// are locked before, no other transaction can apply one of them.
+    /// Returns the log entries of these requests, grouped by request and in order within each. If
+    /// their rows were locked beforehand, no other transaction can apply any of the requests.
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(
             self.find(select_by_requests(ids), parse_entry).await?,
@@ -123,7 +122,7 @@ impl Transaction {
     }
 }
 
-/// A statement that removes the entries with these numbers.
+/// A statement that removes the entries with these ids.
 pub(super) fn delete(numbers: &[u64]) -> Statement<'static> {
     Statement::new(&DELETE_ENTRIES, []).bind_rows(numbers.iter().map(|number| [number]))
 }
@@ -175,7 +174,7 @@ fn parse_lost_lines(json: &str) -> Option<Vec<LostLine>> {
     lines.collect()
 }
 
-/// The variant, the warehouse and the quantity of each line, as JSON. NULL if there is none.
+/// Encodes each line's variant, warehouse and quantity as JSON. Returns NULL if there are no lines.
 fn lost_lines_value(lines: &[LostLine]) -> Value<'static> {
     let numbers = |LostLine { key, quantity }: &LostLine| {
         (key.variant_id.get(), key.warehouse_id.get(), *quantity)

@@ -2,7 +2,7 @@
 
 use crate::domain::operation::Id;
 
-/// Most items on a page.
+/// The maximum number of items on a page.
 pub const MAX_PAGE: u32 = 1_000;
 
 /// The maximum number of items on a page: 1 to [`MAX_PAGE`].
@@ -30,7 +30,7 @@ impl Default for PageSize {
     }
 }
 
-/// Some of many items.
+/// One page of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page<T> {
     /// The items, in the order of the list.
@@ -49,7 +49,7 @@ impl<T> Page<T> {
         Self { items: found, next }
     }
 
-    /// The same page with other items.
+    /// Converts each item, and keeps the cursor.
     pub(super) fn map<U>(self, item: impl FnMut(T) -> U) -> Page<U> {
         Page {
             items: self.items.into_iter().map(item).collect(),
@@ -58,7 +58,7 @@ impl<T> Page<T> {
     }
 }
 
-/// The records of a list.
+/// Selects which records a list contains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Filter {
     /// Those with fewer available units than this.

@@ -1,7 +1,7 @@
 //! Moves variants to other products, with their records in all warehouses.
 //!
-//! Caches know a change by its version, and each version has a log entry. So the log has the move
-//! as a removal of no units, which every release can read.
+//! Caches detect a change by its version, and every version needs a log entry. So a move is logged
+//! as a removal of zero units, which every release can read.
 
 mod limits;
 
@@ -26,8 +26,8 @@ const UPDATE_PRODUCT_IDS: Sql = Sql {
 };
 
 impl Store {
-    /// Gives each of these records the product that `products` has for its variant, all or nothing.
-    /// Can be retried. A resident record is rejected, because Redis would keep its old product.
+    /// Atomically moves each of these records to the product that `products` gives for its variant.
+    /// Safe to retry. A resident record is rejected, because Redis would keep its old product.
     pub(crate) async fn regroup(
         &self,
         keys: &[StockKey],

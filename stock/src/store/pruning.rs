@@ -27,7 +27,7 @@ const SELECT_OLDEST_ENTRIES: Sql = Sql {
     ),
 };
 
-/// Takes requests, each with the number of its first entry, and adds the number of its last one.
+/// Given requests and the id of each one's first entry, also returns the id of its last entry.
 ///
 /// NOTE: this must not be a subquery of [`SELECT_OLDEST_ENTRIES`]. MySQL would then read a whole
 /// basket for each of its entries.
@@ -62,12 +62,12 @@ impl Store {
         self.prune(before.unwrap_or(SystemTime::UNIX_EPOCH)).await
     }
 
-    /// Removes about a page of the oldest log entries, up to the first one that is not from before
-    /// this time. Returns how many. The entries of a request are removed together: the rest of them
-    /// would look like another request.
+    /// Removes about a page of the oldest log entries, stopping at the first one that is not older
+    /// than `before`. Returns how many were removed. A request's entries are removed together,
+    /// because a partial request would look like a different one.
     ///
-    /// These are always the oldest entries of all. So the rest of a record's log has no gap, also
-    /// if the clock was changed.
+    /// Entries are always removed from the start of the log, so a record's remaining log has no
+    /// gaps, even if the clock was changed.
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let head = self.feed_head(&Head::default()).await?.decided;
         let mut session = self.transactions.session().await?.begin().await?;
@@ -125,9 +125,9 @@ impl OldEntry {
     }
 }
 
-/// A page of the oldest entries, and as many more as complete their requests. A transaction writes
-/// many requests, with the entries of one between those of others. The page ends at the head of the
-/// change feed.
+/// Returns a page of the oldest entries, extended as far as needed to complete their requests. A
+/// transaction writes many requests, so their entries can be interleaved. The page never goes past
+/// the head of the change feed.
 async fn find_prunable_entries(
     session: &mut Session,
     before: SystemTime,
@@ -163,7 +163,7 @@ async fn find_prunable_entries(
     }
 }
 
-/// Maps the number of each request's first entry to the number of its last one.
+/// Maps the id of each request's first entry to the id of its last entry.
 async fn find_last_ids(
     session: &mut Session,
     entries: &[OldEntry],
@@ -185,8 +185,9 @@ async fn find_last_ids(
     Ok(last_ids)
 }
 
-/// An entry that was written under a wrong clock keeps all later ones in the log. The operator must
-/// wait for a newer entry, because instances would mistake an edit of the newest one for a restore.
+/// Warns about an entry that was written with a wrong clock, because it blocks the pruning of all
+/// later entries. The operator must wait for a newer entry before correcting it, because instances
+/// would mistake an edit of the newest entry for a restore.
 fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
     if let Some(created_at) = entry.created_at.filter(|created_at| *created_at > now) {
         tracing::warn!(
@@ -199,8 +200,8 @@ fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
     }
 }
 
-/// How many of these entries are a page of whole requests: the fewest that fill one, otherwise as
-/// many as possible.
+/// Returns the length of the shortest prefix of `entries` that fills a page without splitting a
+/// request. If there is none, returns the length of the longest prefix that splits no request.
 fn whole_requests_len(entries: &[OldEntry], last_ids: &HashMap<u64, u64>, page: u64) -> usize {
     let mut last = 0;
     let mut whole = 0;

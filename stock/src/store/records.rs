@@ -59,7 +59,7 @@ const LOCK_RECORDS_MEDIUM_WAIT: SqlByKeys = select_by_keys!(select_within!(mediu
 pub(crate) enum LockWait {
     /// As long as the database allows, which is some seconds.
     Long,
-    /// For rows that were busy at the first attempt.
+    /// A longer wait, for rows that were busy at the first attempt.
     Medium,
     /// The usual wait of a shared transaction.
     Short,
@@ -67,7 +67,7 @@ pub(crate) enum LockWait {
     None,
 }
 
-/// A statement for a record by its key, and one for records in the order of their keys.
+/// Two forms of a query: one for a single key, and one that visits several keys in sorted order.
 struct SqlByKeys {
     one: Sql,
     several: Sql,
@@ -95,8 +95,8 @@ impl Store {
             .await
     }
 
-    /// The rows of those records that exist, in the order of `keys`. Callers that wait together
-    /// share the query.
+    /// Returns the rows of those records that exist, in the order of `keys`. Concurrent callers
+    /// share one query.
     pub(crate) async fn read_together(
         &self,
         keys: &[StockKey],
@@ -115,7 +115,7 @@ impl Store {
             .collect())
     }
 
-    /// Whether a record exists. Callers that wait together share the query.
+    /// Whether a record exists. Concurrent callers share one query.
     pub(crate) async fn has_record(&self, key: StockKey) -> Result<bool, StoreError> {
         let read = |keys: Vec<_>| async move {
             let found = self.find(SELECT_RECORDS.for_keys(&keys), Row::key).await?;
@@ -124,8 +124,8 @@ impl Store {
         Ok(self.shared.records.run(&[key], read).await?.contains(&key))
     }
 
-    /// Returns warehouses in which a variant has a record. Callers that wait together share one
-    /// page of records, so the list can be incomplete.
+    /// Returns warehouses in which a variant has a record. Concurrent callers share a single page
+    /// of records, so the list can be incomplete.
     pub(crate) async fn warehouses_of(&self, variant_id: Id) -> Result<Vec<Id>, StoreError> {
         let read = |variant_ids: Vec<Id>| async move {
             let variant_ids = sorted_distinct(variant_ids.into_iter());

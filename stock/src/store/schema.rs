@@ -9,17 +9,17 @@ use super::db::statement::{Sql, Statement};
 use super::db::{migrations, mysql, sqlite};
 use super::{Store, StoreError};
 
-/// The number of the row among the migrations that marks an unfinished `stock copy`.
+/// The `version` of the row in the migrations table that marks an unfinished `stock copy`.
 pub(super) const COPY_MARK_VERSION: u64 = 0;
 
-/// Changes nothing. A server that rejects writes rejects this one too.
+/// An update that matches no rows. A server that rejects writes still rejects it.
 const NO_OP_UPDATE: Sql = Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
-/// The migrations that were begun.
+/// Selects the migrations that were started, whether or not they finished.
 const SELECT_MIGRATIONS: Sql =
     Sql::portable("SELECT version, description, success + 0 AS done FROM _sqlx_migrations");
 
-/// A migration that was begun.
+/// A row of `_sqlx_migrations`: a migration that was started, and may have finished.
 struct MigrationRow {
     version: u64,
     name: String,
@@ -39,8 +39,8 @@ impl Store {
         }
     }
 
-    /// Creates or updates the tables, and finishes a migration that was cut off. Several processes
-    /// may do so at once: the others wait for the first one.
+    /// Creates or updates the tables, and finishes an interrupted migration. Several processes may
+    /// do so at once: the others wait for the first one.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let first = match self.check_migrations().await {
             // Do nothing if a newer version has migrated the tables. That version may still be
@@ -65,8 +65,8 @@ impl Store {
     /// Whether an instance of this version can work here: the tables are right, and the server
     /// accepts writes.
     ///
-    /// Migrations of newer versions are no reason to fail, unless their names begin with
-    /// `breaking`. True if there are any.
+    /// Migrations from newer versions are accepted, unless their names start with `breaking`.
+    /// Returns true if there are any such newer migrations.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations().await?;
         self.try_to_write().await?;

@@ -1,4 +1,4 @@
-//! One query for all requests that wait together.
+//! Combines the queries of concurrent requests into one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,10 +8,11 @@ use tokio::sync::OnceCell;
 
 use super::StoreError;
 
-/// A batch takes no further callers once it has so many keys.
+/// A batch accepts no more callers once it has this many keys.
 const MAX_KEYS_PER_BATCH: usize = 1_000;
 
-/// How long a batch waits for the query in flight. That query may hang on a dead connection.
+/// How long a batch waits for the query in flight. The wait is limited, because that query may hang
+/// on a dead connection.
 const IN_FLIGHT_QUERY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Collects the keys of callers while a query is in flight. The next query reads all of them.
@@ -59,8 +60,8 @@ impl<K: Clone, V> SharedQuery<K, V> {
 
     /// Like [`run`](Self::run), but always waits for the query in flight. This is for a write,
     /// which can wait seconds for a lock. Each further write would wait too, and take another
-    /// connection. The price: if the connection of the query in flight has died in silence, all
-    /// callers wait for its timeout.
+    /// connection. The downside is that if the connection of the query in flight has died silently,
+    /// all callers wait for its timeout.
     pub(super) async fn run_exclusively<F>(
         &self,
         keys: &[K],

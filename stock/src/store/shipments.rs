@@ -7,7 +7,8 @@ use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError};
 use crate::domain::operation::Operation;
 
-/// The newest `deduct` or `reset` of each record. A `remove` is logged as a reset, but with a note.
+/// Finds the newest `deduct` or `reset` of each record. A `remove` is also logged as a reset, but
+/// is excluded because it has a note.
 const SELECT_LAST_COUNT_OR_SHIPMENT: Sql = Sql {
     mysql: "SELECT wanted AS stock_id, (
             SELECT action FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
@@ -22,8 +23,8 @@ const SELECT_LAST_COUNT_OR_SHIPMENT: Sql = Sql {
 };
 
 impl Store {
-    /// Whether each of these records was last reset or had a shipment, by their numbers. A creation
-    /// counts as a reset. Leaves out those whose log has neither.
+    /// Returns, by record id, which happened last to each record: a reset or a shipment. A creation
+    /// counts as a reset. Omits records whose log has neither.
     pub(crate) async fn last_counts_or_shipments(
         &self,
         ids: &[u64],

@@ -18,7 +18,7 @@ const INSERT_SKUS: Sql = Sql {
         SELECT ", unhex!(sqlite, "value ->> 0"), ", value ->> 1 FROM json_each(?)"),
 };
 
-/// One statement reads both tables, so a rename cannot hide a SKU.
+/// Reads both SKU tables in one statement, so that a concurrent rename cannot hide a SKU.
 const SELECT_BINDINGS_OF_SKUS: Sql = Sql {
     mysql: concat!("SELECT COALESCE(p.sku, f.sku) AS asked, COALESCE(p.sku, r.sku) AS sku,
             COALESCE(p.variant_id, r.variant_id) AS variant_id
@@ -51,7 +51,7 @@ pub(crate) struct Binding {
 }
 
 impl Store {
-    /// The present binding of the variant of each known SKU, which may be a former one.
+    /// Maps each known SKU, whether current or former, to its variant's current binding.
     pub(crate) async fn bindings_of_skus(
         &self,
         skus: &[Sku],

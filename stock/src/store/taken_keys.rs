@@ -1,9 +1,10 @@
 //! Finds the unique keys of a changeset that other transactions have inserted, committed or not.
 //!
-//! An insert waits for a transaction that has inserted the same key, and has no form that skips
-//! such a key. So the search is a read of its own, which sees uncommitted rows and locks nothing.
+//! An insert waits for any transaction that has inserted the same key, and SQL offers no way to
+//! skip such a key. So this search is a separate read, which sees uncommitted rows and locks
+//! nothing.
 //!
-//! The other unique keys of a changeset contain a record, so the lock on the record's row guards
+//! The other unique keys of a changeset include a record, so the lock on that record's row protects
 //! them.
 
 use std::collections::HashSet;
@@ -33,7 +34,7 @@ const SELECT_TAKEN_KEYS: Sql = Sql::portable(concat!(
 #[derive(Debug, Default)]
 pub(crate) struct TakenKeys {
     request_ids: HashSet<String>,
-    /// Also has the names under which carts store their revisions.
+    /// Also includes the order ids under which carts store their revisions.
     orders: HashSet<String>,
     customers: HashSet<String>,
 }

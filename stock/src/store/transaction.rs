@@ -16,14 +16,14 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// Makes everything durable. After [`StoreError::Unknown`] everything may have been written,
-    /// after other errors nothing.
+    /// Commits the transaction. After [`StoreError::Unknown`], its changes may or may not have been
+    /// written. After any other error, nothing was written.
     pub async fn commit(self) -> Result<(), StoreError> {
         self.commit_after(&[]).await
     }
 
-    /// Like [`commit`](Self::commit), after checks that share its round trip. A check fails by a
-    /// duplicate key.
+    /// Like [`commit`](Self::commit), but first runs `checks` in the same round trip. A check
+    /// signals failure with a duplicate key error.
     pub(super) async fn commit_after(self, checks: &[Statement<'_>]) -> Result<(), StoreError> {
         let committed = self.session.commit_after(checks).await;
         committed.map_err(|error| match error {
@@ -37,8 +37,9 @@ impl Transaction {
         })
     }
 
-    /// Undoes everything. Waits until that is done, so that no lock outlives the call. A database
-    /// that does not respond is not awaited: it undoes everything by itself later.
+    /// Rolls the transaction back, and waits for that to finish so that no lock outlives the call.
+    /// If the database does not respond, this stops waiting, and the database rolls back by itself
+    /// later.
     pub async fn rollback(self) {
         // Only log a failure, because the connection is then closed, which also rolls the
         // transaction back.

@@ -1,9 +1,9 @@
 //! The two rows of `stock_facts` that forwarding needs: the number of the shop, and the forwarding
 //! fence.
 //!
-//! A forwarded request names the value of the fence that its sender knows. It commits only while
-//! the fence has that value. So a sender that raises the fence stops all its earlier requests,
-//! wherever they still wait.
+//! A forwarded request carries the fence value that its sender knows, and commits only while the
+//! fence still has that value. So by raising the fence, a sender cancels all its earlier requests,
+//! wherever they are waiting.
 //!
 //! The writer checks the fence with a write, because only writes conflict between Galera nodes. The
 //! check shares the round trip of the COMMIT, so a writer that hangs inside its transaction has no
@@ -40,7 +40,8 @@ const RAISE_FACT: Sql = Sql {
 };
 
 impl Store {
-    /// A random number that tells this database from those of other shops. The first call draws it.
+    /// Returns a random number that distinguishes this database from those of other shops. The
+    /// first call generates it.
     pub(crate) async fn shop_number(&self) -> Result<u64, StoreError> {
         if let Some(number) = self
             .find(facts::select_fact(SHOP_NUMBER_FACT), parse_number)
@@ -71,7 +72,7 @@ impl Store {
         self.execute(delete).await.map(drop)
     }
 
-    /// Raises the forwarding fence above a value. Afterwards a request that names this value has
+    /// Raises the forwarding fence above a value. Afterwards a request that carries this value has
     /// either committed, or never will. Only one statement is in flight, so reads keep their
     /// connections while the tables are locked.
     pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {

@@ -1,5 +1,5 @@
-//! The statements of a check. They share one reading transaction, and each reads a limited number
-//! of rows.
+//! The queries of a consistency check. They share one read-only transaction, and each reads a
+//! limited number of rows.
 //!
 //! They use only columns that every release has, so a database can be checked before it is
 //! migrated.
@@ -13,14 +13,13 @@ use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::{Page, Store, StoreError};
 
-/// How many row numbers a page spans.
 const ROW_IDS_PER_PAGE: u64 = 2_000;
 
 /// The migration that adds `stock_skus`.
 const FIRST_SCHEMA_WITH_SKUS: u64 = 7;
 
-/// The session is silent while the output waits for a slow reader, such as `less`. Hence the longer
-/// timeout.
+/// Raises the timeout, because the session sits idle while the output waits for a slow reader such
+/// as `less`.
 const BEGIN_SNAPSHOT: Sql = Sql {
     mysql: "SET wait_timeout = 600; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;
         START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
@@ -29,13 +28,12 @@ const BEGIN_SNAPSHOT: Sql = Sql {
 
 /// A table whose rows belong to records.
 pub(super) struct ScannedTable {
-    /// The name of its rows, for the user.
+    /// What progress reports call the table's rows.
     pub(super) what: &'static str,
-    /// Takes a range of row numbers, and a range of record numbers. `+ 0` keeps the database on
-    /// the primary key.
+    /// Selects a page of rows, given a range of row ids and a range of record ids. `+ 0` forces
+    /// the database to use the primary key.
     page: Sql,
-    /// Finds the first row above a number. The numbers have large gaps after pruning, and after a
-    /// restore.
+    /// Finds the next row id after a given one. Pruning and restores leave large gaps between ids.
     next: Sql,
     content: fn(&Row) -> Result<RowContent, StoreError>,
 }
@@ -89,7 +87,8 @@ pub(crate) struct Variant {
     pub(crate) sku: Option<String>,
 }
 
-/// The database at one moment. Its connection is closed on drop, which ends the transaction.
+/// A consistent snapshot of the database. Dropping it closes its connection, which ends the
+/// transaction.
 pub(super) struct Snapshot {
     session: Session,
     has_skus: bool,
@@ -113,8 +112,8 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// The rows from the number `start` on that belong to these records. A page can be empty
-    /// although more follow.
+    /// Reads a page of the rows that belong to `records`, starting at row id `start`. A page can be
+    /// empty even though more pages follow.
     pub(super) async fn read_page(
         &mut self,
         table: &'static ScannedTable,
@@ -146,8 +145,8 @@ impl Snapshot {
             .optional_unsigned("id")
     }
 
-    /// Searches a page of variants from `start` on. Each result has the variant, and its lowest and
-    /// highest product.
+    /// Scans a page of variants, starting at `start`. Returns each variant that has several
+    /// products, with its lowest and highest product id.
     pub(super) async fn variants_with_several_products(
         &mut self,
         start: u64,

@@ -1,14 +1,14 @@
 //! Adds up the rows of one record, and decides without I/O whether they agree.
 //!
-//! Numbers stay as the database has them. The types of `domain` would reject a damaged row, and a
+//! Values are kept as raw integers, because the `domain` types would reject a damaged row, and the
 //! check has to describe it.
 
 use std::fmt;
 
-/// A row of one of the three tables.
+/// A row from the records, log or holds table.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RecordRow {
-    /// The number of its record.
+    /// The id of the record that the row belongs to.
     pub(super) stock_id: u64,
     pub(super) key: RawKey,
     pub(super) content: RowContent,
@@ -88,13 +88,13 @@ pub(super) struct Tally {
     pub(super) open_holds: u64,
     record: Option<RawRecord>,
     holds: Held,
-    /// The result of the entry with the largest version.
+    /// The version and levels after the entry with the highest version.
     newest: Option<VersionedLevels>,
-    /// How many of the versions that need an entry have one.
+    /// How many of the versions that should have a log entry actually have one.
     logged_versions: i64,
     /// Every version up to this one was pruned, or has an entry.
     complete_to: i64,
-    /// The latest version whose entry does not begin where the previous entry ended.
+    /// The latest version whose `before` levels differ from the previous entry's `after` levels.
     unlogged_before: Option<i64>,
     has_other_key: bool,
 }
@@ -107,7 +107,7 @@ impl Tally {
         }
     }
 
-    /// NOTE: the record must come first, and its entries in the order in which they were written.
+    /// NOTE: add the record first, and then its entries in the order in which they were written.
     pub(super) fn add(&mut self, row: RecordRow) {
         self.has_other_key |= row.key != self.key;
         match row.content {
@@ -189,7 +189,7 @@ impl Tally {
 }
 
 impl RawRecord {
-    /// The table's constraints demand this too, but a session can switch them off.
+    /// The table's constraints enforce this too, but a session can disable them.
     fn is_possible(&self) -> bool {
         let levels = self.state.levels;
         let parts = [levels.available, levels.locked, levels.reserved].map(i128::from);
@@ -197,8 +197,8 @@ impl RawRecord {
             && parts.iter().sum::<i128>() == i128::from(self.stock)
     }
 
-    /// Version 0, the creation, needs none: `pruned_version` is 0 both before and after its entry
-    /// is pruned.
+    /// Version 0 (the creation) never needs an entry, because `pruned_version` is 0 both before and
+    /// after that entry is pruned.
     fn needs_entry(&self, version: i64) -> bool {
         self.pruned_version < version && version <= self.state.version
     }
@@ -207,7 +207,8 @@ impl RawRecord {
         self.state.version.saturating_sub(self.pruned_version)
     }
 
-    /// A log that ends too early has a gap, and says nothing about the present levels.
+    /// Compares the record with its last log entry. If the log ends before the record's version, it
+    /// says nothing about the current levels, and is reported as a gap instead.
     fn compare_with(&self, log: VersionedLevels) -> Option<Difference> {
         let VersionedLevels { version, levels } = self.state;
         if log.version > version {

@@ -6,15 +6,16 @@ use std::ops::RangeInclusive;
 
 use super::tally::{RecordRow, Tally};
 
-/// The tallies of a range of record numbers. The range has no end at first, and shrinks whenever it
-/// has too many records.
+/// The tallies for a range of record ids. The range starts out unbounded, and shrinks whenever it
+/// holds too many records.
 #[derive(Debug)]
 pub(super) struct TallyWindow {
     capacity: usize,
     first: u64,
-    /// The first number that is left to the next pass.
+    /// The first record id that is left for the next pass.
     end: Option<u64>,
-    /// In boxes, because a map that is filled in order leaves half of its slots empty.
+    /// The tallies are boxed, because a map that is filled in key order leaves half of its slots
+    /// empty.
     tallies: BTreeMap<u64, Box<Tally>>,
 }
 

@@ -1,21 +1,22 @@
 //! Carries the state of the change feed over. SQLite derives it from the log, but a server stores
 //! it.
 //!
-//! A cursor of the source goes on if the copied log has every later entry. All other cursors get
-//! 410.
+//! A cursor from the source stays valid if the copied log has every entry after it. All other
+//! cursors get 410.
 
 use super::source::Source;
 use super::target::Target;
 use crate::store::db::statement::{Sql, Statement};
 
-/// An instance that has run on the empty database has left its own rows.
+/// Removes any rows left by an instance that ran on the target while it was still empty.
 const DELETE_FEED_STATE: Sql = Sql::portable("DELETE FROM stock_feed");
 
 const INSERT_FEED_STATE: Sql = Sql::portable(
     "INSERT INTO stock_feed (name, numbers, checked, removed) VALUES ('head', ?, '0', 0), ('pruned', ?, ?, ?)",
 );
 
-/// A record has had one entry for each version, from 0 on.
+/// Counts the deleted log entries, given that one entry was written for each version of a record,
+/// starting at 0.
 const COUNT_REMOVED_ENTRIES: &str =
     "SELECT MAX(0, (SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
     - (SELECT COUNT(*) FROM product_stock_logs))";
@@ -40,7 +41,7 @@ pub(super) async fn copy_feed_state(
         .await
 }
 
-/// The text that finds the largest number up to `newest` without an entry, or 0.
+/// Builds a query for the highest log id up to `newest` that has no entry, or 0 if there is none.
 fn last_missing_id_sql(newest: u64) -> String {
     format!(
         "SELECT IIF(EXISTS (SELECT 1 FROM product_stock_logs WHERE id = {newest}),

@@ -22,7 +22,8 @@ impl Cell {
         }
     }
 
-    /// The most bytes that it takes in a statement, where a text is hexadecimal.
+    /// The maximum number of bytes that this value takes up in a statement, where strings are
+    /// hex-encoded.
     pub(super) fn max_encoded_len(&self) -> usize {
         match self {
             Self::Text(Some(text)) => 20 + 2 * text.len(),
@@ -31,7 +32,7 @@ impl Cell {
     }
 }
 
-/// Stands for a set of rows. Their order does not matter, because databases sort texts differently.
+/// A checksum of a set of rows. It ignores their order, because databases sort strings differently.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct RowsDigest {
     pub(super) rows: u64,

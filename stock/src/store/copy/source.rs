@@ -21,7 +21,7 @@ const SELECT_SCHEMA_VERSION: &str = "SELECT COALESCE(MAX(version), 0) FROM _sqlx
 const SELECT_LAST_ROW_ID: &str =
     "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = ?), 0)";
 
-/// Changes with each commit of another connection.
+/// Returns a value that changes whenever another connection commits.
 const SELECT_DATA_VERSION: &str = "PRAGMA data_version";
 
 /// Fails if another connection has the file open with a write-ahead log, as even an idle instance
@@ -29,7 +29,7 @@ const SELECT_DATA_VERSION: &str = "PRAGMA data_version";
 const READ_WITH_EXCLUSIVE_LOCK: &str =
     "PRAGMA locking_mode = EXCLUSIVE; SELECT COUNT(*) FROM sqlite_schema";
 
-/// How long another program may take to close the file.
+/// How long to wait for another program to close the file.
 const EXCLUSIVE_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -39,7 +39,8 @@ pub(super) struct Source {
     pub(super) detector: ChangeDetector,
 }
 
-/// Notices changes of the file. It has its own connection, because an open read sees none.
+/// Detects changes to the file. It needs its own connection, because a connection with an open read
+/// does not see them.
 #[derive(Debug)]
 pub(super) struct ChangeDetector {
     connection: SqliteConnection,
@@ -91,14 +92,14 @@ impl Source {
         Ok(rows)
     }
 
-    /// The largest number that a table has given to a row, which may be deleted by now. 0 if it
-    /// numbers no rows.
+    /// Returns the highest id that the table has ever assigned, even if that row has since been
+    /// deleted. Returns 0 if the table does not generate ids.
     pub(super) async fn last_row_id(&mut self, table: &str) -> anyhow::Result<u64> {
         let number = sqlx::query_scalar(SELECT_LAST_ROW_ID).bind(table);
         Ok(number.fetch_one(&mut self.reader).await?)
     }
 
-    /// The one number that a text finds.
+    /// Runs a query that returns a single number.
     pub(super) async fn query_number(&mut self, text: &str) -> anyhow::Result<u64> {
         let number = sqlx::query_scalar(AssertSqlSafe(text));
         Ok(number.fetch_one(&mut self.reader).await?)
@@ -119,7 +120,7 @@ impl ChangeDetector {
     }
 }
 
-/// All rows of a table, as of one moment.
+/// Streams all rows of a table in batches, from a single snapshot.
 pub(super) fn read_batches<'a>(
     reader: &'a mut SqliteConnection,
     table: &'a CopiedTable,
@@ -130,7 +131,8 @@ pub(super) fn read_batches<'a>(
         .map(|rows| rows.into_iter().collect())
 }
 
-/// An instance on the file would sell the same units as the instances on the copy.
+/// Fails if the file is in use, because an instance running on it would sell the same units as the
+/// instances on the copy.
 async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
     let options = SqliteConnectOptions::new().filename(file);
     let mut connection = options

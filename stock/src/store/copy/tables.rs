@@ -12,8 +12,8 @@ use crate::store::db::migrations;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement, Value};
 
-/// The tables that describe a deployment, and not its stock. The instances on the target write
-/// their own.
+/// These tables describe a deployment rather than its stock, so the instances on the target write
+/// their own rows.
 const NOT_COPIED: [&str; 4] = [
     "stock_facts",
     "stock_feed",
@@ -21,7 +21,7 @@ const NOT_COPIED: [&str; 4] = [
     "stock_lock_nodes",
 ];
 
-/// The longest statement, which every server accepts.
+/// The size limit for one statement, small enough for every server to accept.
 const MAX_STATEMENT_BYTES: usize = 1 << 20;
 
 const SELECT_TABLE_NAMES: &str =
@@ -52,11 +52,12 @@ struct Column {
 enum ColumnKind {
     Number,
     Text,
-    /// Its name ends with `_at`. Both sides are read as texts with six digits after the seconds.
+    /// A column whose name ends in `_at`. In both databases it is read as a string with six
+    /// fractional digits.
     Time,
 }
 
-/// The tables to copy, as the migrations create them in memory.
+/// Lists the tables to copy, by running the migrations on an in-memory database.
 pub(super) async fn tables_to_copy() -> anyhow::Result<Vec<CopiedTable>> {
     let mut model = SqliteConnection::connect("sqlite::memory:").await?;
     for migration in migrations::SQLITE.iter() {
@@ -77,7 +78,8 @@ pub(super) async fn tables_to_copy() -> anyhow::Result<Vec<CopiedTable>> {
     Ok(tables)
 }
 
-/// Keeps a text for the rest of the process, which makes one copy. It has a few for each table.
+/// Leaks `text` to get a `'static` statement. That is harmless, because the process makes only one
+/// copy, and needs only a few statements per table.
 pub(super) fn leak_sql(text: String) -> &'static Sql {
     Box::leak(Box::new(Sql::portable(text.leak())))
 }
@@ -103,7 +105,7 @@ impl CopiedTable {
         })
     }
 
-    /// The text that reads all rows of the source.
+    /// Builds the query that reads all of this table's rows from the source.
     pub(super) fn select_all_sql(&self) -> String {
         let read = join_columns(&self.columns, Column::sqlite_expression);
         format!("SELECT {read} FROM `{}` AS t", self.name)
@@ -121,7 +123,7 @@ impl CopiedTable {
         rows.chunks(at_once).map(insert).collect()
     }
 
-    /// The statement that reads the target's next rows after this one, or its first rows.
+    /// Builds the query for the target's next page after the row `after`, or for its first page.
     pub(super) fn page_statement<'a>(&self, after: Option<&'a Cells>) -> Statement<'a> {
         let Some(row) = after else {
             return Statement::new(self.first_page, []);
@@ -131,7 +133,7 @@ impl CopiedTable {
         Statement::new(self.next_page, prefixes.map(Cell::value))
     }
 
-    /// The values of a row of either side.
+    /// Reads the values of a row from either the source or the target.
     pub(super) fn parse_row(&self, row: &Row) -> Result<Cells, StoreError> {
         let cell = |column: &Column| {
             Ok(match column.kind {

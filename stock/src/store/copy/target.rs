@@ -1,8 +1,8 @@
 //! The database that a copy is written to, and the mark of an unfinished copy.
 //!
-//! The mark is a row among the migrations, so released versions do not start on it either. It names
-//! the run that owns it. Each write first checks that under the row's lock, so a run that was taken
-//! over changes nothing any more.
+//! The mark is a row in the migrations table, so that released versions also refuse to start on the
+//! database. It records which run owns it. Every write first locks the row and checks the owner, so
+//! a run that has been taken over can no longer change anything.
 
 use anyhow::{Context as _, ensure};
 
@@ -41,7 +41,7 @@ impl<'a> Target<'a> {
         Self { store, run }
     }
 
-    /// Takes the mark of an unfinished copy. False if there is none.
+    /// Takes ownership of an unfinished copy's mark. Returns false if there is no mark.
     pub(super) async fn take_over(&self) -> Result<bool, StoreError> {
         let statement = Statement::new(
             &TAKE_OVER_COPY_MARK,
@@ -50,8 +50,8 @@ impl<'a> Target<'a> {
         Ok(default_if_table_missing(self.store.execute(statement).await)? > 0)
     }
 
-    /// Deletes the rows of an unfinished copy, and then its mark. `TRUNCATE` needs a right that the
-    /// service's user lacks.
+    /// Deletes the rows of an unfinished copy, and then its mark. This uses `DELETE`, because
+    /// `TRUNCATE` needs a privilege that the service's user lacks.
     pub(super) async fn delete_unfinished_copy(
         &self,
         tables: &[CopiedTable],
@@ -100,8 +100,7 @@ impl<'a> Target<'a> {
         self.write(&table.insert_statements(rows)).await
     }
 
-    /// Gives new rows larger numbers than this one. Otherwise those of pruned rows could be used
-    /// again.
+    /// Makes the table assign ids above `last`. Otherwise it could reuse the ids of pruned rows.
     pub(super) async fn set_auto_increment_above(
         &self,
         table: &CopiedTable,
@@ -114,7 +113,7 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
-    /// The next rows after this one, or the first rows.
+    /// Reads the next page after the row `after`, or the first page.
     pub(super) async fn rows_after(
         &self,
         table: &CopiedTable,
@@ -136,7 +135,7 @@ impl<'a> Target<'a> {
             "another `stock copy` has taken over the target"
         );
         // Send one statement at a time. Encoding all of them first can take so long that the server
-        // ends the silent session.
+        // closes the session as idle.
         for statement in statements.chunks(1) {
             transaction.session.run(statement).await?;
         }
@@ -152,7 +151,7 @@ impl<'a> Target<'a> {
     }
 }
 
-/// Takes a missing table for an empty one.
+/// Treats a missing table as an empty one.
 fn default_if_table_missing<T: Default>(result: Result<T, StoreError>) -> Result<T, StoreError> {
     match result {
         Err(StoreError::MissingTable(_)) => Ok(T::default()),

@@ -1,9 +1,9 @@
 //! Backups of a SQLite file.
 //!
-//! Recent commits are in the write-ahead log, a second file beside the database. A plain copy lacks
-//! them, and SQLite applies a left-over log to any file with the database's name. So SQLite makes
-//! each copy, and a restore removes the log. A copy gets its name only when it is whole, checked
-//! and on the disk.
+//! Recent commits are in the write-ahead log, a second file next to the database. A plain file copy
+//! misses them, and SQLite applies a leftover write-ahead log to any file with the database's name.
+//! So each copy is made by SQLite itself, and a restore removes the write-ahead log. A copy gets
+//! its final name only once it is complete, verified and on disk.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,14 +16,14 @@ use tempfile::{NamedTempFile, TempPath};
 
 use crate::store::StoreError;
 
-/// The endings of the files that SQLite keeps beside a database.
+/// The suffixes of the files that SQLite keeps next to a database.
 const SIDE_FILE_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// The result of [`restore`].
 #[derive(Debug)]
 pub(crate) struct Restored {
     pub(crate) records: i64,
-    /// The new name of the database that was there.
+    /// Where the previous database was moved, if there was one.
     pub(crate) replaced: Option<PathBuf>,
 }
 
@@ -67,7 +67,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
     Ok(Restored { records, replaced })
 }
 
-/// A copy of one moment of `source`, in the folder of `target`.
+/// Writes a consistent snapshot of `source` to a temporary file in the folder of `target`.
 async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
     ensure!(source.is_file(), "there is no file {}", source.display());
     let folder = target.parent().context("the path has no file name")?;
@@ -83,7 +83,7 @@ async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
     Ok(copy.into_temp_path())
 }
 
-/// Returns the number of records, if the file is a sound database of this program.
+/// Checks that the file is an intact `stock` database, and returns its number of records.
 async fn verify_copy(copy: &Path) -> anyhow::Result<i64> {
     let mut connection = connect_options(copy).connect().await?;
     let checked = verify_and_count_records(&mut connection).await;
@@ -108,8 +108,8 @@ async fn verify_and_count_records(connection: &mut SqliteConnection) -> anyhow::
     }
 }
 
-/// Moves the commits of the log into the database. SQLite rejects that while another process has
-/// the database open.
+/// Moves the commits from the write-ahead log into the database file. SQLite rejects this while
+/// another process has the database open.
 async fn checkpoint_wal(database: &Path) -> anyhow::Result<()> {
     let closed = async {
         let mut connection = connect_options(database).connect().await?;
@@ -125,8 +125,8 @@ async fn checkpoint_wal(database: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Gives the database a second name, and moves its companions there. Its own name is never missing,
-/// because a start would make an empty database then.
+/// Links the database under a second name, and moves its side files to that name. The original name
+/// must never be missing, because an instance that started then would create an empty database.
 fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
     let name = |number: u32| with_suffix(database, &format!(".replaced-{number}"));
     let mut number = 1;
@@ -149,7 +149,8 @@ fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
     Ok(exists.then_some(kept))
 }
 
-/// The service must be able to write the file, also if root restores it.
+/// Gives `copy` the database's owner and permissions, so that the service can write to it even if
+/// root ran the restore.
 fn inherit_owner_and_mode(copy: &Path, database: &Path) -> io::Result<()> {
     inherit_owner(copy, database)?;
     fs::set_permissions(copy, fs::metadata(database)?.permissions())
@@ -167,7 +168,8 @@ fn inherit_owner(copy: &Path, model: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes the names in the folder of this file to the disk. Only Unix can open a folder.
+/// Syncs the file's folder, so that its entries are on disk. This is done only on Unix, because
+/// other systems cannot open a folder.
 fn sync_folder(file: &Path) -> io::Result<()> {
     match file.parent() {
         Some(folder) if cfg!(unix) => File::open(folder)?.sync_all(),

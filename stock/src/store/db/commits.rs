@@ -1,5 +1,5 @@
-//! What the transactions of this process show about the database: which changes it has confirmed,
-//! whether its commits finish, and whether it has space.
+//! Tracks what this process's transactions reveal about the database: which changes it has
+//! confirmed, whether commits finish, and whether it has free space.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use crate::domain::request::RequestId;
 /// enough. But the responses to simultaneous commits arrive in any order.
 pub(super) const MAX_RECENT_COMMITS: usize = 64;
 
-/// How long a commit proves that commits finish.
+/// How long a successful commit counts as evidence that commits are finishing.
 const HEALTHY_STATUS_TTL: Duration = Duration::from_secs(60);
 
-/// How long a failed write proves that the disk is full. This is longer than the alert's delay, so
-/// that a single failed order raises it.
+/// How long a failed write counts as evidence that the disk is full. This is longer than the
+/// alert's delay, so that a single failed order raises the alert.
 const DISK_FULL_STATUS_TTL: Duration = Duration::from_secs(120);
 
-/// Identifies a log entry on any host. The request id tells it from another host's own change of
-/// the same record.
+/// Identifies a log entry on any host. The request id distinguishes it from a different change that
+/// another host made to the same record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::store) struct EntryId {
     pub(super) stock_id: u64,
@@ -42,7 +42,7 @@ impl From<&LogEntry> for EntryId {
     }
 }
 
-/// The commits of one store. All clones share them.
+/// Tracks the commits of one store. Clones share the same state.
 #[derive(Debug, Clone, Default)]
 pub(in crate::store) struct CommitTracker(Arc<SharedTracker>);
 
@@ -69,13 +69,13 @@ enum CommitHealth {
     Finished(Instant),
     /// The latest trial commit did not finish.
     Hanging,
-    /// A write has found no space at this time. A small write, such as a trial commit, may still
-    /// fit. So only a commit with a log entry ends this state at once.
+    /// A write ran out of space at this time. A small write such as a trial commit may still fit,
+    /// so only a commit with a log entry clears this state immediately.
     Full(Instant),
 }
 
 impl CommitTracker {
-    /// Notes a successful commit by one of its log entries.
+    /// Records a successful commit, identified by one of its log entries.
     pub(super) fn note_commit(&self, entry: EntryId) {
         let mut state = self.0.state.lock();
         if state.recent.len() == MAX_RECENT_COMMITS {
@@ -85,8 +85,8 @@ impl CommitTracker {
         state.health = CommitHealth::Finished(Instant::now());
     }
 
-    /// Notes that a transaction waits long for a response. It may wait for its commit, or behind
-    /// one that hangs.
+    /// Records that a transaction has been waiting a long time for a response. It may be waiting
+    /// for its own commit, or be stuck behind one that hangs.
     pub(super) fn note_slow(&self) {
         let mut state = self.0.state.lock();
         if let CommitHealth::Finished(_) = state.health {
@@ -111,7 +111,7 @@ impl CommitTracker {
     allow(dead_code, reason = "only the service makes trial commits")
 )]
 impl CommitTracker {
-    /// Whether only a trial commit can tell if commits finish.
+    /// Whether a trial commit is needed to find out if commits are finishing.
     pub(in crate::store) fn needs_trial(&self) -> bool {
         match self.0.state.lock().health {
             CommitHealth::Finished(at) => at.elapsed() >= HEALTHY_STATUS_TTL,
@@ -122,7 +122,7 @@ impl CommitTracker {
 
     pub(in crate::store) fn note_finished_trial(&self) {
         let mut state = self.0.state.lock();
-        // A real write may have found no space during the trial.
+        // A real write may have run out of space during the trial.
         if !matches!(state.health, CommitHealth::Full(at) if at.elapsed() < DISK_FULL_STATUS_TTL) {
             state.health = CommitHealth::Finished(Instant::now());
         }
@@ -145,7 +145,7 @@ impl CommitTracker {
         }
     }
 
-    /// Whether a write has found no space, and none has succeeded since.
+    /// Whether a write has run out of space, and none has succeeded since.
     pub(in crate::store) fn is_full(&self) -> bool {
         matches!(self.0.state.lock().health, CommitHealth::Full(_))
     }

@@ -1,11 +1,11 @@
-//! Statements for MySQL and MariaDB with their values written into them.
+//! Inlines parameter values into statements for MySQL and MariaDB.
 //!
-//! The server takes several such texts in one round trip. Numbers are written as digits and texts
-//! as hexadecimal, so no input can become SQL.
+//! The server accepts several such statements in one round trip. Numbers are written as digits and
+//! strings as hex, so no input can be interpreted as SQL.
 
 use super::statement::{Statement, Value};
 
-/// A statement with its values in the places of the question marks.
+/// Returns the statement's SQL with each `?` replaced by its value.
 pub(super) fn inline_values(statement: &Statement<'_>) -> String {
     let sql = statement.sql.mysql;
     debug_assert_eq!(sql.matches('?').count(), statement.values.len(), "{sql}");
@@ -24,7 +24,8 @@ fn push_literal(text: &mut String, value: &Value<'_>) {
     match value {
         Value::Number(Some(number)) => text.push_str(itoa::Buffer::new().format(*number)),
         Value::Text(Some(value)) => {
-            // Mark the hex literal as UTF-8 text, because MySQL reads no JSON from a binary string.
+            // Mark the hex literal as UTF-8 text, because MySQL does not parse JSON from a binary
+            // string.
             text.push_str("_utf8mb4 X'");
             for byte in value.bytes() {
                 text.push(char::from(HEX_DIGITS[usize::from(byte >> 4)]));

@@ -1,6 +1,6 @@
-//! The migrations, as a part of the program.
+//! The migrations, embedded in the program.
 //!
-//! `sqlx::migrate!` would do the same. But to build that macro, cargo builds sqlx and SQLite a
+//! `sqlx::migrate!` would do the same, but using that macro makes cargo build sqlx and SQLite a
 //! second time.
 
 use std::sync::LazyLock;
@@ -25,8 +25,8 @@ macro_rules! migration_files {
 ///
 /// NOTE: a file for MySQL must have one statement, because MySQL cannot roll back half of a file.
 /// The statement adds something with a name (a table, columns, an index), or writes rows. Add an
-/// index with `ALTER TABLE … ADD INDEX name`: `CREATE INDEX` needs a right that the service's user
-/// does not have.
+/// index with `ALTER TABLE … ADD INDEX name`: `CREATE INDEX` needs a privilege that the service's
+/// user does not have.
 const ALL_MIGRATIONS: &[MigrationFiles] = &[
     migration_files!("0001_product_stocks"),
     migration_files!("0002_product_stock_logs"),
@@ -59,7 +59,7 @@ struct MigrationFiles {
     sqlite: &'static str,
 }
 
-/// Migrations that also run on the tables of newer versions.
+/// Builds a migrator that tolerates a database that a newer version has migrated further.
 fn migrator(dialect: fn(&MigrationFiles) -> &'static str) -> Migrator {
     let migrations = (1..).zip(ALL_MIGRATIONS).map(|(version, files)| {
         let words: Vec<_> = files.name.split('_').skip(1).collect();
@@ -72,13 +72,13 @@ fn migrator(dialect: fn(&MigrationFiles) -> &'static str) -> Migrator {
     migrator
 }
 
-/// Whether a test wants to end the process at this moment: `before`, `during` or `after` the
-/// statement.
+/// Whether a test wants to kill the process at this moment: `before`, `during` or `after` the
+/// migration's statement.
 pub(in crate::store) fn is_failpoint_planted(moment: &str, migration: &Migration) -> bool {
     failpoint::planted(&format!("{moment}-migration-{}", migration.version))
 }
 
-/// Waits for the end of the process, if a test wants to end it at this moment.
+/// Blocks forever if a test wants to kill the process at this moment.
 pub(in crate::store) async fn pause_at_failpoint(moment: &str, migration: &Migration) {
     if is_failpoint_planted(moment, migration) {
         tracing::warn!("paused {moment} migration {}", migration.version);

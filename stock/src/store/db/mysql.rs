@@ -36,10 +36,10 @@ pub(in crate::store) use self::pool::Connections;
 pub(in crate::store) use self::server::durability_warnings;
 pub(in crate::store) use self::status::WRITE_GATE;
 
-/// The lock for unlocking expired holds. Instances do not wait for it.
+/// Takes the lock for unlocking expired holds, without waiting if another instance has it.
 const TRY_EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
 
-/// The pause between two checks of which address of a host name responds.
+/// How often to check which of a host name's addresses responds.
 const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long new connections may use certificate files that were read earlier.
@@ -48,19 +48,21 @@ const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// The connections to the host in use, or the reason why no host is in use.
 type ChosenHost = Result<HostPools, StoreError>;
 
-/// The connections of one purpose, to whichever host is in use.
+/// A connection pool for one purpose, which follows whichever host is in use.
 #[derive(Debug)]
 pub(in crate::store) struct FailoverPool {
     chosen: watch::Receiver<ChosenHost>,
     purpose: PoolPurpose,
     access: Access,
     pub(super) commits: CommitTracker,
-    /// Follows the writing host, or the addresses of a single one. Also reloads the certificates.
+    /// Tracks which host takes writes or, with a single host, which of its addresses responds.
+    /// Also reloads the certificates.
     task: Arc<AbortOnDropHandle<()>>,
 }
 
 impl FailoverPool {
-    /// A free connection, and its pool. If the host changes meanwhile, it leads to the new one.
+    /// Waits for a free connection, and returns it with its pool. If the host changes during the
+    /// wait, the connection is to the new host.
     pub(super) async fn acquire(&self) -> Result<(PoolConnection<MySql>, Connections), StoreError> {
         let mut chosen = self.chosen.clone();
         loop {
@@ -81,7 +83,7 @@ impl FailoverPool {
         Ok(self.connections(&self.chosen.borrow())?.pool)
     }
 
-    /// Names the database by its server or cluster. `None` while no host is in use.
+    /// Identifies the database by its server or cluster. Returns `None` while no host is in use.
     pub(in crate::store) fn identity(&self) -> Option<String> {
         let chosen = self.chosen.borrow();
         Some(chosen.as_ref().ok()?.identity.clone())
@@ -105,9 +107,9 @@ impl FailoverPool {
     }
 }
 
-/// The connections for writes and those for reads.
+/// Opens the pool for writes and the pool for reads.
 ///
-/// Connects once, to find a wrong address or password and a server that is too old.
+/// Connects once up front, to detect a wrong address, a wrong password or a server that is too old.
 pub(super) async fn open(
     url: &MySqlUrl,
     access: Access,
@@ -161,7 +163,7 @@ pub(in crate::store) async fn migrate(server: &FailoverPool) -> Result<(), Store
     Ok(closed?)
 }
 
-/// Lets the pools make new connections to the address of the host name that responds.
+/// Keeps the pools' new connections pointed at whichever address of the host name responds.
 async fn follow_address(url: MySqlUrl, pools: HostPools) {
     let host = url.options.get_host().trim_matches(['[', ']']);
     if host.parse::<IpAddr>().is_ok() {
@@ -179,8 +181,8 @@ async fn follow_address(url: MySqlUrl, pools: HostPools) {
     }
 }
 
-/// Lets the pools pick up a renewed authority or client certificate. Only a new connection reads
-/// the files.
+/// Lets the pools pick up a renewed CA or client certificate. The files are read only when a
+/// connection is opened.
 async fn reload_certificates(chosen: watch::Receiver<ChosenHost>) {
     loop {
         tokio::time::sleep(CERTIFICATE_RELOAD_INTERVAL).await;
@@ -190,8 +192,8 @@ async fn reload_certificates(chosen: watch::Receiver<ChosenHost>) {
     }
 }
 
-/// Takes the lock for unlocking expired holds. Its connection is not from the pool, because the
-/// lock ends with it.
+/// Takes the lock for unlocking expired holds. It uses a connection outside the pool, because the
+/// lock lasts as long as the connection.
 pub(in crate::store) async fn expiry_lock(
     pool: &MySqlPool,
 ) -> Result<Option<DatabaseLock>, StoreError> {

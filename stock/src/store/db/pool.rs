@@ -1,4 +1,4 @@
-//! The connections of one purpose, to a database of either kind.
+//! A connection pool for either MySQL or SQLite.
 
 use sqlx::sqlite::SqlitePool;
 
@@ -9,7 +9,7 @@ use super::url::DatabaseUrl;
 use super::{mysql, sqlite};
 use crate::store::{Access, StoreError};
 
-/// Connections are made when they are needed.
+/// A pool for either transactions or reads. Connections are opened on demand.
 #[derive(Debug)]
 pub(in crate::store) enum Pool {
     MySql(mysql::FailoverPool),
@@ -34,7 +34,7 @@ impl Pool {
         pools.map(|pool| Self::Sqlite(pool, commits.clone()))
     }
 
-    /// A free connection.
+    /// Waits for a free connection.
     pub(in crate::store) async fn session(&self) -> Result<Session, StoreError> {
         // Box these large futures. Otherwise the future of every request would reserve room for
         // them.

@@ -23,13 +23,13 @@ impl LastEventTime {
 
 /// The time at which the server last rejected work, although it responded.
 ///
-/// After a failover the old server may be read-only, and keep its connections. New ones lead to the
-/// new server. So older connections are not used again.
+/// After a failover, the old server may turn read-only but keep its connections open, while new
+/// connections reach the new server. So connections opened before the rejection are not reused.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LastRejection(pub(super) LastEventTime);
 
 impl LastRejection {
-    /// Each connection is replaced at most once a second, also if there is no other server.
+    /// Each connection is replaced at most once a second, even if there is no other server.
     const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
 
     pub(super) fn note(&self, error: &StoreError) {

@@ -1,4 +1,4 @@
-//! A row that a database has returned. Each column is a signed 64-bit integer or a text.
+//! A row that a database has returned. Each column is a signed 64-bit integer or a string.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -37,7 +37,7 @@ impl Row {
         }
     }
 
-    /// A number that is not negative; `None` for NULL.
+    /// Reads a non-negative integer, or `None` for NULL.
     pub(in crate::store) fn optional_unsigned(
         &self,
         column: &str,
@@ -58,14 +58,14 @@ impl Row {
             .ok_or_else(|| damaged_column(column, &"NULL"))
     }
 
-    /// A time in microseconds since the beginning of 1970.
+    /// Reads a time that is given in microseconds since the Unix epoch.
     pub(in crate::store) fn time(&self, column: &str) -> Result<Option<SystemTime>, StoreError> {
         Ok(self
             .optional_unsigned(column)?
             .map(|micros| UNIX_EPOCH + Duration::from_micros(micros)))
     }
 
-    /// The number of the row.
+    /// Reads the `id` column.
     pub(in crate::store) fn row_id(&self) -> Result<u64, StoreError> {
         self.unsigned("id")
     }
@@ -82,7 +82,7 @@ impl Row {
         Id::new(self.unsigned(column)?).map_err(|error| damaged_column(column, &error))
     }
 
-    /// The levels in the columns of the stock, and of the available, locked and reserved units.
+    /// Reads levels from four columns, in this order: stock, available, locked and reserved.
     pub(in crate::store) fn levels(&self, columns: [&str; 4]) -> Result<StockLevels, StoreError> {
         let [stock, available, locked, reserved] = columns.map(|column| self.unsigned(column));
         let (stock, available, locked, reserved) = (stock?, available?, locked?, reserved?);
@@ -96,7 +96,7 @@ impl Row {
     }
 }
 
-/// The error for a value that no version writes.
+/// Builds the error for a value that no version of this program would write.
 pub(in crate::store) fn damaged_column(column: &str, found: &dyn std::fmt::Display) -> StoreError {
     StoreError::Damaged {
         reason: format!("{column}: {found}"),

@@ -1,8 +1,8 @@
 //! A connection to a database of either kind.
 //!
-//! Each response is awaited for a limited time. A connection that is dropped in the middle of a
-//! statement or a transaction is closed, and the database rolls back. A pool would wait until it
-//! can be used again, which may never happen.
+//! Every response has a timeout. A connection that is dropped in the middle of a statement or a
+//! transaction is closed, which makes the database roll back. If it went back to the pool, the pool
+//! would wait for it to become usable again, which may never happen.
 //!
 //! On MySQL and MariaDB, every write is part of a transaction. The transaction passes
 //! [`WRITE_GATE`] when it begins and again when it commits, in round trips that it needs anyway. If
@@ -29,7 +29,8 @@ use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use super::{literals, sqlite};
 use crate::store::StoreError;
 
-/// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
+/// Begins a transaction on MySQL and MariaDB. The savepoint reveals a rollback by the server, which
+/// deletes it.
 const BEGIN_WITH_SAVEPOINT: &str = "BEGIN;SAVEPOINT begun";
 
 /// The database's clock.
@@ -43,7 +44,7 @@ const SELECT_NOW: Sql = Sql {
 /// transaction, which must not commit.
 const COMMIT_WITH_SAVEPOINT: &str = "RELEASE SAVEPOINT begun;COMMIT";
 
-/// How long a rollback is awaited. Then the connection is closed, which has the same effect.
+/// How long to wait for a rollback. After that the connection is closed, which also rolls back.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -52,16 +53,16 @@ enum PooledConnection {
     Sqlite(PoolConnection<Sqlite>),
 }
 
-/// A connection of a pool. It is closed when it is dropped, unless it was given
-/// [`return_to_pool`](Self::return_to_pool).
+/// A pooled connection. Dropping it closes the connection, unless
+/// [`return_to_pool`](Self::return_to_pool) was called.
 #[derive(Debug)]
 pub(in crate::store) struct Session {
     driver: PooledConnection,
     is_transaction: bool,
     /// Whether the transaction fails on a read-only server.
     needs_writable_server: bool,
-    /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first
-    /// one.
+    /// Whether the server has received a statement yet. On MySQL and MariaDB, BEGIN is sent
+    /// together with the first one.
     has_sent_statement: bool,
     is_reusable: bool,
     commits: CommitTracker,
@@ -97,8 +98,8 @@ impl Session {
     /// Begins a transaction that is going to write.
     ///
     /// SQLite may end a transaction by itself, for example when the disk is full. The driver counts
-    /// transactions that it begins, and would reject all later ones. So they begin and end as plain
-    /// statements.
+    /// the transactions that it begins, so it would then reject all later ones. To avoid that,
+    /// BEGIN and COMMIT are sent as plain statements.
     pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
         self.is_transaction = true;
         if let PooledConnection::Sqlite(connection) = &mut self.driver {
@@ -111,14 +112,14 @@ impl Session {
         Ok(self)
     }
 
-    /// For a transaction that locks rows only to read them, which an administrator may do on a
-    /// read-only server.
+    /// Lets the transaction run on a read-only server. This is for transactions that lock rows only
+    /// to read them, which an administrator may do there.
     pub(in crate::store) fn allow_read_only_server(mut self) -> Self {
         self.needs_writable_server = false;
         self
     }
 
-    /// Runs statements in their order, up to the first that fails. In a transaction they share a
+    /// Runs statements in order, stopping at the first that fails. In a transaction, they share a
     /// round trip.
     ///
     /// The first statement of a session must be safe to retry: it is sent again if the server has
@@ -181,7 +182,7 @@ impl Session {
         }
     }
 
-    /// All rows that a statement finds.
+    /// Runs a query, and returns all its rows.
     pub(in crate::store) async fn fetch_all(
         &mut self,
         statement: Statement<'_>,
@@ -189,7 +190,7 @@ impl Session {
         Ok(self.run(&[statement]).await?.pop().unwrap_or_default().rows)
     }
 
-    /// The row of a statement that always finds one.
+    /// Runs a query that always returns a row, and returns that row.
     pub(in crate::store) async fn fetch_one(
         &mut self,
         statement: Statement<'_>,
@@ -198,7 +199,7 @@ impl Session {
         Ok(row.ok_or(sqlx::Error::RowNotFound)?)
     }
 
-    /// Executes a statement. Returns how many rows it has found.
+    /// Executes a statement. Returns the number of rows it matched.
     pub(in crate::store) async fn execute(
         &mut self,
         statement: Statement<'_>,
@@ -217,10 +218,10 @@ impl Session {
         Ok(UNIX_EPOCH + Duration::from_micros(row.unsigned("micros")?))
     }
 
-    /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain
-    /// no input of a user.
+    /// Runs raw SQL outside a transaction, and returns all its rows. The SQL is not prepared, so it
+    /// must not contain user input.
     ///
-    /// NOTE: a text that writes must begin with [`WRITE_GATE`].
+    /// NOTE: SQL that writes must start with [`WRITE_GATE`].
     pub(in crate::store) async fn fetch_raw(
         &mut self,
         text: String,
@@ -244,8 +245,8 @@ impl Session {
         found.inspect_err(|error| self.note_error(error))
     }
 
-    /// All rows that a statement finds on MySQL or MariaDB, also uncommitted rows. Only outside of
-    /// a transaction.
+    /// Runs a query on MySQL or MariaDB that also sees uncommitted rows. Use this only outside a
+    /// transaction.
     pub(in crate::store) async fn fetch_uncommitted(
         &mut self,
         statement: &Statement<'_>,
@@ -257,7 +258,8 @@ impl Session {
             .await
     }
 
-    /// Names a log entry of this transaction, by which its commit can be found on another host.
+    /// Remembers one of this transaction's log entries, so that its commit can be looked up on
+    /// another host.
     pub(in crate::store) fn identify_commit_by(&mut self, entry: EntryId) {
         self.entry = Some(entry);
     }
@@ -319,7 +321,7 @@ impl Session {
         Ok(())
     }
 
-    /// Gives the connection back to its pool. No transaction is open, and no statement under way.
+    /// Returns the connection to its pool. No transaction may be open, and no statement in flight.
     pub(in crate::store) fn return_to_pool(mut self) {
         self.is_reusable = true;
         if let PooledConnection::MySql(connection, _) = &mut self.driver {

@@ -23,8 +23,9 @@ impl DataLossSignal {
         self.sender.subscribe()
     }
 
-    /// Reports a connection to another server than the previous one. That server may lack the
-    /// latest commits, of which a cache knows before the change feed does.
+    /// Records which server a new connection reached, and reports possible data loss if the server
+    /// has changed. The new server may lack the latest commits, and a cache knows about commits
+    /// before the change feed does.
     pub(super) fn note_server(&self, name: String) {
         let mut server = self.server.lock();
         if server.as_ref().is_some_and(|previous| *previous != name) {

@@ -13,22 +13,22 @@ use crate::store::StoreError;
 
 pub(in crate::store) use self::migrate::migrate;
 
-/// Takes SQLite's write lock at once. A transaction that reads first and writes later fails if
-/// another one wrote in between.
+/// Takes SQLite's write lock up front. Otherwise a transaction that reads and then writes would
+/// fail if another one wrote in between.
 pub(super) const BEGIN_IMMEDIATE: &str = "BEGIN IMMEDIATE";
 
-/// How long a writer of another process is awaited.
+/// How long to wait for a writer in another process.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a free connection is awaited.
+/// How long to wait for a free connection.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const MAX_READ_CONNECTIONS: u32 = 4;
 
-/// Opens a file, or makes it. Returns the connection for writes and those for reads.
+/// Opens or creates a file. Returns the pool for writes and the pool for reads.
 ///
-/// Writers of this process take turns with one connection: SQLite lets waiting writers poll, and
-/// some starve.
+/// Writers in this process take turns on a single connection, because SQLite makes waiting writers
+/// poll, and some of them would starve.
 pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], StoreError> {
     let options = SqliteConnectOptions::new()
         .filename(&url.path)
@@ -62,8 +62,8 @@ pub(in crate::store) async fn open_read_only(url: &SqliteUrl) -> Result<SqlitePo
     Ok(SqlitePool::connect_with(options).await?)
 }
 
-/// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL
-/// on. So if several processes open a new file at once, all but one try again.
+/// Opens the write connection. SQLite does not wait for other processes while it enables WAL, so if
+/// several processes open a new file at once, all but one have to retry.
 async fn open_writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
     let until = Instant::now() + BUSY_TIMEOUT;
     loop {

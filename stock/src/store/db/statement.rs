@@ -1,20 +1,21 @@
 //! A statement, and the values that it takes.
 //!
-//! Sets of rows are JSON arrays, which the database unpacks. MySQL and MariaDB join a set in its
-//! own order (`STRAIGHT_JOIN`), by the index that is named. Otherwise they read small tables from
-//! end to end, and lock each row that they read. A `LIMIT` keeps the order of a sorted set: without
-//! it they may leave out the sorting.
+//! Sets of rows are passed as JSON arrays, which the database unpacks. On MySQL and MariaDB,
+//! statements force the join to follow the set's order (`STRAIGHT_JOIN`) and name the index to use.
+//! Otherwise the server would scan small tables in full, and lock every row that it reads. A sorted
+//! set also needs a `LIMIT`, because the server may skip the sort without one.
 //!
-//! A text in such an array travels as [`Hex`]. MariaDB before 10.6.20, 10.11.10 and 11.4.4 does not
-//! undo the escapes of JSON in `JSON_TABLE` (MDEV-27412).
+//! Strings in these arrays are sent as [`Hex`], because MariaDB before 10.6.20, 10.11.10 and 11.4.4
+//! does not decode JSON escapes in `JSON_TABLE` (MDEV-27412).
 //!
-//! Times are read and given as microseconds since 1970. SQLite's own clock has milliseconds.
+//! Times are read and passed as microseconds since the Unix epoch. SQLite's own clock has only
+//! millisecond resolution.
 
 use std::borrow::Cow;
 
 use serde::{Serialize, Serializer};
 
-/// The expression that reads a time from this column.
+/// Builds the SQL expression that converts a time column to microseconds since the Unix epoch.
 macro_rules! micros {
     (mysql, $column:literal) => {
         concat!("TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ", $column, ")")
@@ -28,9 +29,9 @@ macro_rules! micros {
     };
 }
 
-/// The expression that reads a [`Hex`] from this column: an id in `ascii` or a text in `utf8` on
-/// MySQL and MariaDB, or either on `sqlite`. The column of a `JSON_TABLE` needs two characters for
-/// each byte.
+/// Builds the SQL expression that decodes a [`Hex`] column. On MySQL and MariaDB, use `ascii` for
+/// ids and `utf8` for other strings. `sqlite` handles both. The `JSON_TABLE` column must have room
+/// for two characters per byte.
 macro_rules! unhex {
     (ascii, $column:literal) => {
         concat!(
@@ -53,8 +54,8 @@ macro_rules! unhex {
 
 pub(in crate::store) use {micros, unhex};
 
-/// A text in a set of [rows](Statement::bind_rows), written as hexadecimal digits. The statement
-/// reads it with [`unhex`].
+/// A string in a set of [rows](Statement::bind_rows), serialized as hex. The statement decodes it
+/// with [`unhex`].
 #[derive(Debug, Clone, Copy)]
 pub(in crate::store) struct Hex<'a>(pub(in crate::store) &'a str);
 
@@ -73,7 +74,7 @@ pub(in crate::store) struct Sql {
 }
 
 impl Sql {
-    /// A text that all databases understand.
+    /// Creates a statement whose SQL is the same in both dialects.
     pub(in crate::store) const fn portable(text: &'static str) -> Self {
         Self {
             mysql: text,
@@ -82,7 +83,7 @@ impl Sql {
     }
 }
 
-/// What takes the place of a question mark. `None` is NULL.
+/// The value for a `?` placeholder. `None` is NULL.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(untagged)]
 pub(in crate::store) enum Value<'a> {
@@ -128,7 +129,8 @@ impl<'a> From<Option<&'a str>> for Value<'a> {
 pub(in crate::store) struct Statement<'a> {
     pub(in crate::store) sql: &'static Sql,
     pub(in crate::store) values: Vec<Value<'a>>,
-    /// How many rows it must write, if any other number is a conflict.
+    /// If set, the exact number of rows that the statement must write. Any other count is a
+    /// conflict.
     pub(in crate::store) must_write: Option<usize>,
 }
 
@@ -146,8 +148,8 @@ impl<'a> Statement<'a> {
         }
     }
 
-    /// Makes it a conflict if the statement writes another number of rows: one of them was not as
-    /// it was read.
+    /// Reports a conflict unless the statement writes exactly `rows` rows. A different count means
+    /// that a row has changed since it was read.
     pub(in crate::store) fn must_write(mut self, rows: usize) -> Self {
         self.must_write = Some(rows);
         self
@@ -164,8 +166,8 @@ impl<'a> Statement<'a> {
         self
     }
 
-    /// Any number of rows as one value: a JSON array of arrays, which the database unpacks. A
-    /// user's text must be a [`Hex`].
+    /// Binds any number of rows as a single value: a JSON array of arrays, which the database
+    /// unpacks. Strings from users must be wrapped in [`Hex`].
     pub(in crate::store) fn bind_rows<R: Serialize>(
         mut self,
         rows: impl IntoIterator<Item = R>,
@@ -179,8 +181,8 @@ impl<'a> Statement<'a> {
     }
 }
 
-/// Sorts the keys for a statement, and removes duplicates. A join would find a row once for each of
-/// them.
+/// Sorts the keys for a statement and removes duplicates, which would make a join return the same
+/// row several times.
 pub(in crate::store) fn sorted_distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut items: Vec<_> = items.collect();
     items.sort_unstable();

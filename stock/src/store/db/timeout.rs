@@ -5,10 +5,11 @@ use std::time::Duration;
 
 pub(super) use crate::timing::DATABASE_TIMEOUT;
 
-/// How long a ping is awaited. Then the connection is replaced.
+/// How long to wait for a ping before replacing the connection.
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The response, if it comes within `limit`. Otherwise an error like that of a broken connection.
+/// Waits up to `limit` for the response. A timeout is reported as an I/O error, like a broken
+/// connection.
 pub(super) async fn with_timeout<T>(
     limit: Duration,
     response: impl Future<Output = Result<T, sqlx::Error>>,

@@ -15,7 +15,7 @@ pub const ALLOWED: &str =
 /// Advice for a user or a password with characters that separate the parts of a URL.
 const PERCENT_ENCODING_ADVICE: &str = "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
 
-/// The parameters that the MySQL driver knows. It ignores all others, for example
+/// The parameters that the MySQL driver recognizes. It silently ignores any others, such as
 /// `ssl_mode=REQUIRED`.
 const MYSQL_PARAMETERS: &str = "charset, collation, socket, ssl-ca, ssl-cert, ssl-key, ssl-mode, sslca, sslcert, sslkey, \
                                 sslmode, statement-cache-capacity, time-zone, timezone";
@@ -146,7 +146,7 @@ pub struct InvalidDatabaseUrl {
     pub reason: String,
 }
 
-/// A URL without its password and its parameters, also if it cannot be parsed.
+/// Returns the URL without its password and parameters, even if it cannot be parsed.
 ///
 /// Everything between the user and the last `@` counts as the password. Without an `@`, a port that
 /// is not a number counts as one.
@@ -194,8 +194,8 @@ pub fn mask(text: &str) -> String {
     format!("{scheme}{user}@{}", without_parameters(place))
 }
 
-/// Whether the text after the first colon is a port, and perhaps more hosts. Otherwise it may be a
-/// password.
+/// Whether the text after the first colon is a port, optionally followed by more hosts. Anything
+/// else may be a password.
 fn is_port_and_hosts(text: &str) -> bool {
     let hosts = text.split('/').next().unwrap_or_default();
     let Some((port, others)) = hosts.split_once(',') else {

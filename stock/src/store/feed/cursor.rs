@@ -1,25 +1,27 @@
-//! A set of log numbers, and its text.
+//! A set of log numbers, and its string form.
 
 use std::fmt;
 use std::ops::Range;
 
 use crate::domain::operation::MAX_INTEGER;
 
-/// Most gaps in a text. The cursors of all versions have fewer.
+/// The maximum number of gaps in a parsed cursor. No version of this program issues cursors with
+/// that many.
 const MAX_GAPS_IN_TEXT: usize = 2_000;
 
-/// A set of log numbers: all up to the newest one, except for gaps. As text `1200,1187-1190`.
+/// A set of log numbers: everything up to the newest one, except for some gaps. Its string form is
+/// the newest number followed by the gaps, such as `1200,1187-1190`.
 ///
 /// A consumer's cursor has the numbers that it has received, and those that will never have an
 /// entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct ChangeCursor {
-    /// Sorted and not empty, with a gap between any two. Numbers begin at 1.
+    /// The ranges are sorted and non-empty, with a gap between any two. Numbers start at 1.
     ranges: Vec<Range<u64>>,
 }
 
 impl ChangeCursor {
-    /// Reads a cursor. `None` if the service cannot have made this text.
+    /// Parses a cursor. Returns `None` if the service could not have produced this string.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(',');
         let newest = parse_number(parts.next()?)?;
@@ -42,12 +44,12 @@ impl ChangeCursor {
         Self::from_ranges(std::iter::once(1..newest + 1))
     }
 
-    /// These numbers, which must be sorted.
+    /// Builds a set from numbers that are already sorted.
     pub(super) fn from_numbers(numbers: &[u64]) -> Self {
         Self::from_ranges(numbers.iter().map(|&number| number..number + 1))
     }
 
-    /// The numbers of these ranges, which must be sorted by their start.
+    /// Builds a set from ranges that are already sorted by their start.
     pub(super) fn from_ranges(sorted: impl IntoIterator<Item = Range<u64>>) -> Self {
         let mut ranges: Vec<Range<u64>> = Vec::new();
         for range in sorted.into_iter().filter(|range| !range.is_empty()) {
@@ -83,7 +85,7 @@ impl ChangeCursor {
         range.is_some_and(|range| range.contains(&number))
     }
 
-    /// Whether it has all numbers of the other one.
+    /// Whether this set contains every number in `other`.
     pub(super) fn covers(&self, other: &Self) -> bool {
         other.without(self).is_empty()
     }
@@ -94,7 +96,7 @@ impl ChangeCursor {
         Self::from_ranges(ranges)
     }
 
-    /// The numbers that the other one does not have.
+    /// Returns the numbers in this set that are not in `other`.
     pub(super) fn without(&self, other: &Self) -> Self {
         let mut left = Vec::new();
         for range in &self.ranges {
@@ -110,7 +112,7 @@ impl ChangeCursor {
         Self::from_ranges(left)
     }
 
-    /// The numbers up to this one.
+    /// Returns the numbers in this set up to and including `last`.
     pub(super) fn up_to(&self, last: u64) -> Self {
         let ranges = self.ranges.iter();
         Self::from_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))

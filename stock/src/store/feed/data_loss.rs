@@ -1,13 +1,14 @@
-//! Notices that the database has gone back in time: by a failover that loses changes, a restore, or
-//! a `TRUNCATE` of the log.
+//! Detects that the database has gone back in time, through a failover that loses changes, a
+//! restore, or a `TRUNCATE` of the log.
 //!
-//! The log would then use numbers again that cursors already have. So it numbers on far above them,
-//! and a skipped number counts as pruned. No earlier cursor has that number, so each gets 410.
+//! The log would then reuse numbers that cursors already contain. To prevent that, its numbering
+//! jumps far ahead, and one skipped number is marked as pruned. No earlier cursor contains that
+//! number, so they all get 410.
 //!
-//! To notice that, a process checks the newest entry that it has seen before it moves the head. The
-//! entry must be unchanged, or pruned. Otherwise the caches are cleared too. They are also cleared
-//! when a connection reaches another server, because they can know commits that the head does not
-//! have yet.
+//! To detect the loss, a process looks up the newest entry that it has seen, before it moves the
+//! head. If that entry is neither unchanged nor pruned, the numbering jumps and the caches are
+//! cleared too. The caches are also cleared when a connection reaches a different server, because
+//! they can know of commits that are not in the head yet.
 
 use super::pruned::PruningLedger;
 use super::{ChangeCursor, Head, read_sqlite_head};
@@ -16,11 +17,11 @@ use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Store, StoreError, facts};
 
-/// The least distance from a known number to the skipped one. No log grows that much between two
-/// heads.
+/// How far the skipped number is, at least, above any known number. No log grows that much between
+/// two reads of the head.
 const MIN_SKIP_DISTANCE: u64 = 1_000_000_000;
 
-/// Makes a statement that reads a [`EntryFingerprint`], from what follows the table.
+/// Builds a query for an [`EntryFingerprint`], given the SQL that follows the table name.
 macro_rules! select_fingerprint {
     ($rest:literal) => {
         Sql {
@@ -48,8 +49,8 @@ const SELECT_RECORD_IF_PRUNED: Sql = Sql::portable(
     "SELECT id FROM product_stocks WHERE id = ? AND pruned_version >= ? AND pruned_version > 0",
 );
 
-/// An entry with its own number raises the table's counter, also on replicas. `ALTER TABLE` would
-/// need another right.
+/// Inserting an entry with an explicit id raises the table's auto-increment counter, on replicas
+/// too. `ALTER TABLE` would need an extra privilege.
 const INSERT_PLACEHOLDER_ENTRY: Sql = Sql::portable(
     "INSERT INTO product_stock_logs (id, version, request_id, stock_id, variant_id, warehouse_id, position, action, quantity,
         before_stock, before_available, before_locked, before_reserved,
@@ -64,11 +65,11 @@ const DELETE_PLACEHOLDER_ENTRY: Sql = Sql::portable("DELETE FROM product_stock_l
 pub(in crate::store) struct LogWatermark {
     /// The largest number that a cursor can have.
     number: u64,
-    /// The newest entry. It stays if the log becomes empty.
+    /// The newest entry seen. It is kept even if the log becomes empty.
     entry: Option<EntryFingerprint>,
 }
 
-/// What tells a log entry from another one with its number.
+/// The fields that distinguish a log entry from a different entry with the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct EntryFingerprint {
     id: u64,
@@ -114,8 +115,8 @@ impl Store {
         Ok(head)
     }
 
-    /// Numbers on far above all that was handed out. Does nothing if another instance has skipped
-    /// past `seen`.
+    /// Makes the log's numbering jump far above every number handed out so far. Does nothing if
+    /// another instance has already skipped past `seen`.
     async fn skip_numbers(&self, seen: Option<u64>) -> Result<(), StoreError> {
         let mut session = self.transactions.session().await?.begin().await?;
         let ledger = if self.has_log_gaps() {

@@ -1,8 +1,8 @@
 //! Moves the head of the feed on MySQL and MariaDB. All instances share it, in a row of
 //! `stock_feed`.
 //!
-//! What a head says stays true. So any instance may store its head over that of another one,
-//! without a lock.
+//! Once a number is in a head, its fate never changes. So any instance may overwrite another
+//! instance's head without taking a lock.
 //!
 //! A gap closes only if no transaction can fill it. That takes three steps, and none of them needs
 //! a clock:
@@ -13,8 +13,8 @@
 //!    transaction that can still commit has its row.
 //! 3. After that, a read with `SELECT_HEAD UNCOMMITTED` finds no row in the gap.
 //!
-//! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes behind them
-//! wait.
+//! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes beyond any
+//! further gaps have to wait.
 //!
 //! Storing the head is a commit, which makes the head's entries durable. So an instance hands out a
 //! head only after it has stored that head itself, on the connection that read it. A read-only
@@ -34,12 +34,12 @@ use crate::store::db::statement::{Sql, Statement};
 /// How many numbers are read at once.
 const NUMBERS_PER_QUERY: usize = 2_000;
 
-/// If the head is further behind, it passes over entries that are older than a minute without
+/// If the head is more than this many numbers behind, it skips entries older than a minute without
 /// reading them.
 const MAX_BACKLOG: u64 = 100_000;
 
-/// How often the head is stored before a conflict is reported. Nodes of a cluster reject one of two
-/// simultaneous writes.
+/// How many times to try storing the head before reporting a conflict. Retries are needed because
+/// cluster nodes reject one of two simultaneous writes.
 const MAX_STORE_ATTEMPTS: u32 = 3;
 
 const SELECT_HEAD: Sql = Sql::portable(
@@ -109,8 +109,8 @@ async fn add_decided_numbers(
     }
 }
 
-/// Returns the gaps that no transaction will fill. `written` remembers up to which number all
-/// statements have ended.
+/// Returns the gaps that no transaction will fill. `written` caches the number up to which all
+/// inserts are known to have ended.
 async fn find_unused_gaps(
     session: &mut Session,
     gaps: ChangeCursor,
@@ -146,8 +146,8 @@ fn advance_within_gap_limit(head: ChangeCursor, next: &ChangeCursor) -> ChangeCu
 
 /// Returns the first of these numbers that have a committed entry.
 ///
-/// NOTE: this must be one statement. Then an entry is never found without the earlier ones of its
-/// record.
+/// NOTE: this must be one statement. That guarantees that an entry is never found without the
+/// earlier entries of its record.
 async fn find_committed(
     session: &mut Session,
     among: &ChangeCursor,
@@ -187,8 +187,8 @@ async fn gaps_without_rows(
     ))
 }
 
-/// A statement that finds these numbers in the log. They are literals, so that the server reads
-/// only these ranges.
+/// Builds a query for these numbers in the log. They are inlined as literals, so that the server
+/// scans only these ranges.
 fn select_ids_sql(numbers: &ChangeCursor) -> String {
     let ranges: Vec<_> = numbers
         .ranges()
@@ -199,8 +199,8 @@ fn select_ids_sql(numbers: &ChangeCursor) -> String {
     format!("SELECT id FROM product_stock_logs FORCE INDEX (PRIMARY) WHERE {ranges} ORDER BY id")
 }
 
-/// Stores the head. Other sessions can see a commit a moment before it is on disk. This commit
-/// reaches the disk after all those that the head has seen.
+/// Stores the head. Other sessions can see a commit just before it is on disk, but this commit
+/// reaches the disk after all the commits that the head includes.
 async fn store_head(session: &mut Session, head: &ChangeCursor) -> Result<(), StoreError> {
     let text = head.to_string();
     let mut attempt = 1;

@@ -1,9 +1,9 @@
-//! The account of pruned log entries on MySQL and MariaDB, in a row of `stock_feed`.
+//! The ledger of pruned log entries on MySQL and MariaDB, kept in a row of `stock_feed`.
 //!
-//! A number below the oldest entry was pruned, or never used. Only the first means that a consumer
-//! has missed something. This version notes what it prunes. Older versions do not, so numbers that
-//! leave the log without a note count as pruned, unless the versions of the records show that no
-//! entry is missing.
+//! A number below the oldest entry was either pruned or never used, and only the former means that
+//! a consumer has missed something. This version records what it prunes, but older versions do not.
+//! So numbers that leave the log unrecorded count as pruned, unless the records' versions show that
+//! no entry is missing.
 
 use super::ChangeCursor;
 use super::stored::{MAX_GAPS, parse_number_set};
@@ -12,10 +12,12 @@ use crate::store::StoreError;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
-/// A log that spans more numbers is not counted.
+/// If the log spans more numbers than this, its entries are not counted, and unrecorded numbers are
+/// assumed to be pruned.
 const MAX_COUNTED_LOG_SPAN: u64 = 100_000;
 
-/// One statement, so that the account and the ends of the log are from the same moment.
+/// This is a single statement, so that the ledger and the log's oldest and newest ids come from the
+/// same snapshot.
 const SELECT_LEDGER: Sql = Sql::portable(
     "SELECT COALESCE(numbers, '0') AS pruned, COALESCE(checked, '0') AS checked,
         COALESCE(removed, 0) AS removed, COALESCE(revision, 0) AS revision, oldest, newest
@@ -23,8 +25,8 @@ const SELECT_LEDGER: Sql = Sql::portable(
     LEFT JOIN stock_feed ON name = 'pruned'",
 );
 
-/// How many deleted entries the account does not have. A record has had one entry for each version,
-/// from 0 on.
+/// Counts the deleted entries that are missing from the ledger, given that one entry was written
+/// for each version of a record, starting at 0.
 const COUNT_UNACCOUNTED_ENTRIES: Sql = Sql::portable(
     "SELECT CAST((SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
         - (SELECT COUNT(*) FROM product_stock_logs)
@@ -41,7 +43,7 @@ const UPDATE_LEDGER: Sql = Sql::portable(
     WHERE name = 'pruned' AND revision = ?",
 );
 
-/// The row `pruned`, and the ends of the log.
+/// The `pruned` row of `stock_feed`, together with the log's oldest and newest ids.
 pub(in crate::store) struct PruningLedger {
     pruned: ChangeCursor,
     /// The numbers below the oldest entry that are accounted for, as pruned or as never used.
@@ -54,7 +56,7 @@ pub(in crate::store) struct PruningLedger {
 }
 
 /// Returns the numbers of the head whose entries were pruned, or may have been. The head must have
-/// been read before.
+/// been read before this call.
 pub(super) async fn read_pruned_numbers(
     session: &mut Session,
     head: &ChangeCursor,
@@ -76,7 +78,7 @@ pub(super) async fn read_pruned_numbers(
 }
 
 impl PruningLedger {
-    /// Locks the account for a transaction that prunes entries of this head.
+    /// Locks the ledger for a transaction that prunes entries of this head.
     pub(in crate::store) async fn lock(
         session: &mut Session,
         head: &ChangeCursor,
@@ -130,8 +132,8 @@ impl PruningLedger {
         self.pruned.newest()
     }
 
-    /// Begins anew at a skipped number. No earlier cursor has it, so smaller numbers need no
-    /// account.
+    /// Restarts the ledger at a skipped number. No earlier cursor contains that number, so smaller
+    /// numbers no longer need to be tracked.
     pub(super) async fn restart_at(
         mut self,
         session: &mut Session,
@@ -156,8 +158,8 @@ impl PruningLedger {
         })
     }
 
-    /// Accounts for the numbers that have left the log without a note. Returns whether there were
-    /// any.
+    /// Accounts for the numbers that have left the log without being recorded. Returns whether
+    /// there were any.
     async fn reconcile(
         &mut self,
         session: &mut Session,

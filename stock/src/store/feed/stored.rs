@@ -4,8 +4,8 @@ use super::ChangeCursor;
 use crate::store::StoreError;
 use crate::store::db::row::Row;
 
-/// Most gaps in the head, so that a cursor fits into a URL. Newer entries wait until older gaps are
-/// closed.
+/// The maximum number of gaps in the head, so that a cursor fits into a URL. Beyond that, newer
+/// entries wait until older gaps are closed.
 pub(super) const MAX_GAPS: usize = 200;
 
 /// Reads a set of numbers from a column of `stock_feed`.

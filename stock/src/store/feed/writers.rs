@@ -1,7 +1,8 @@
 //! Finds out when the numbers that writers have taken are visible as rows of the log.
 //!
 //! An `INSERT` takes its numbers first, and adds its rows a moment later. So a gap without rows is
-//! unused only if the statements have ended that were running when a larger number was committed.
+//! known to be unused only once every statement that was running when a larger number committed has
+//! ended.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -11,11 +12,11 @@ use crate::store::StoreError;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
-/// The time for statements of other database users, which the process list shows only with the
-/// privilege `PROCESS`.
+/// How long to wait for inserts by other database users, which the process list shows only with the
+/// `PROCESS` privilege.
 const HIDDEN_INSERT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
-/// How often the process list is read before the gaps are left for the next call.
+/// How many times to read the process list before leaving the gaps for the next call.
 const MAX_PROCESS_LIST_POLLS: u32 = 10;
 
 /// The pause between two reads of the process list.
@@ -33,26 +34,26 @@ const SELECT_INSERTING_SESSIONS: &str = r"SELECT CAST(ID AS SIGNED) AS id, CAST(
     WHERE (DB IS NULL OR DB = DATABASE()) AND USER NOT IN ('system user', 'event_scheduler')
         AND (INFO LIKE '%INSERT%product\_stock\_logs%' OR (INFO IS NULL AND COMMAND IN ('Query', 'Execute', 'Busy')))";
 
-/// The first entry from a number on.
+/// Finds the first entry at or after an id, and whether it is more than a minute old.
 const SELECT_ENTRY_AGE: Sql = Sql::portable(
     "SELECT id, created_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE AS is_old
     FROM product_stock_logs WHERE id >= ? ORDER BY id LIMIT 1",
 );
 
-/// Where the transactions run that write the log.
+/// Where the transactions that write to the log run, relative to this server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ServerRole {
     /// All of them run on this server.
     Primary,
     /// Some may run on other nodes, and are invisible until they commit.
     ClusterNode,
-    /// They may run on another server, whose commits arrive with any delay.
+    /// They may run on another server, whose commits can arrive arbitrarily late.
     ReadOnly,
 }
 
-/// Returns a number below which every entry that will ever be committed has its row in the log by
-/// now. It is 0, or lies between `first` and `newest`. The entry `newest` must have been committed
-/// before the call.
+/// Returns a number below which every entry that will ever commit has already been inserted into
+/// the log. The result is either 0 or between `first` and `newest`. The entry `newest` must have
+/// been committed before the call.
 pub(super) async fn written_up_to(
     session: &mut Session,
     first: u64,
@@ -76,8 +77,9 @@ pub(super) async fn written_up_to(
     }
 }
 
-/// Returns the number of a late entry between `first` and `last` that is older than a minute, or 0.
-/// Transactions take less time, so those with smaller numbers have ended.
+/// Binary-searches between `first` and `last` for a late entry that is more than a minute old, and
+/// returns its number, or 0. Transactions take less than a minute, so those with smaller numbers
+/// have ended.
 pub(super) async fn find_minute_old_entry(
     session: &mut Session,
     mut first: u64,

@@ -1,4 +1,4 @@
-//! The holds whose time is over, in the order of their index. So a page reads a page, however many
+//! Lists expired holds in index order, so that each page reads only a page of rows, however many
 //! holds are due.
 
 use std::time::UNIX_EPOCH;
@@ -8,8 +8,8 @@ use crate::domain::hold::Hold;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError};
 
-/// Takes the time of the cursor twice, its number, and the size. SQLite would sort all that an OR
-/// finds.
+/// The parameters are the cursor's time (twice), the cursor's id, and the page size. The SQLite
+/// version uses a UNION, because SQLite would sort every row that an OR matches.
 const SELECT_DUE_HOLDS: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
         WHERE h.expires_at <= UTC_TIMESTAMP(6)
@@ -29,7 +29,7 @@ const SELECT_DUE_HOLDS: Sql = select_holds!(
         ORDER BY h.expires_at, id LIMIT ?4"
 );
 
-/// Reads all that are due, to sort them.
+/// This has to read all due holds in order to sort them by id.
 const SELECT_DUE_HOLDS_BY_ID: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
         WHERE h.expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
@@ -53,8 +53,8 @@ pub(crate) struct DueHolds {
 }
 
 impl Store {
-    /// A page of the holds whose time is over by the database's clock, by number. The cursor is the
-    /// number of the last hold.
+    /// Returns a page of the holds that have expired according to the database's clock, ordered by
+    /// id. The cursor is the id of the last hold.
     pub async fn expired_holds(
         &self,
         after: Option<u64>,
@@ -67,7 +67,8 @@ impl Store {
         .await
     }
 
-    /// A page of the holds whose time is over by the database's clock, the earliest first.
+    /// Returns a page of the holds that have expired according to the database's clock, earliest
+    /// first.
     pub(crate) async fn due_holds(
         &self,
         after: Option<DueCursor>,

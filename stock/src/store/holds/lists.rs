@@ -8,8 +8,7 @@ use crate::domain::request::OrderId;
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError};
 
-/// A warehouse that is NULL means all warehouses. In SQLite, the plus sign rules out the primary
-/// key.
+/// A NULL warehouse matches all warehouses. The unary plus stops SQLite from using the primary key.
 const SELECT_HOLDS_OF_ORDER: Sql = select_holds!(
     "FROM stock_holds AS h FORCE INDEX (stock_holds_order)
         WHERE order_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id < ? ORDER BY id DESC LIMIT ?",
@@ -25,8 +24,8 @@ const SELECT_OPEN_HOLDS_OF_RECORD: Sql = select_holds!(
 );
 
 impl Store {
-    /// A page of an order's holds, newest first, also of closed ones. The cursor is the number of
-    /// the last hold.
+    /// Returns a page of an order's holds, newest first, including closed ones. The cursor is the
+    /// id of the last hold.
     pub async fn holds(
         &self,
         order_id: &OrderId,
@@ -36,7 +35,7 @@ impl Store {
         self.holds_in(order_id, None, before, size).await
     }
 
-    /// Like [`holds`](Self::holds), in one warehouse if that is given.
+    /// Like [`holds`](Self::holds), but limited to one warehouse if `warehouse_id` is set.
     pub(crate) async fn holds_in(
         &self,
         order_id: &OrderId,
@@ -49,7 +48,7 @@ impl Store {
             .await
     }
 
-    /// A page of the open holds of the record with this number.
+    /// Returns a page of the open holds of the record with id `stock_id`.
     pub(crate) async fn open_holds(
         &self,
         stock_id: u64,

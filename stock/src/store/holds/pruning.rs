@@ -1,5 +1,5 @@
-//! Removes the orders whose holds have all been closed for long. A part of an order would misstate
-//! the rest.
+//! Removes orders whose holds have all been closed for a long time. An order is removed as a whole,
+//! because its remaining holds would otherwise give a false picture of it.
 
 use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,8 +9,8 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Hex, Sql, Statement, unhex};
 use crate::store::{PageSize, Store, StoreError, customers};
 
-/// The holds above a number. For each: whether it was made before a time, and whether it has been
-/// closed since before.
+/// Selects the holds after an id. For each, it returns whether the hold was created before the
+/// cutoff, and whether it has been closed since before the cutoff.
 const SELECT_HOLD_AGES: Sql = Sql {
     mysql: "SELECT id, order_id, created_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_old,
             state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_over
@@ -20,8 +20,8 @@ const SELECT_HOLD_AGES: Sql = Sql {
         FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
 };
 
-/// A row for each order: its id if one of its holds has not been closed since before a time, and
-/// else NULL.
+/// Returns one row per order: the order's id if any of its holds is open or has changed since the
+/// cutoff, and NULL otherwise.
 const SELECT_ORDERS_IN_USE: Sql = Sql {
     mysql: concat!("SELECT (SELECT order_id FROM stock_holds FORCE INDEX (stock_holds_order)
             WHERE (state = 'open' OR updated_at >= '1970-01-01' + INTERVAL ? MICROSECOND)
@@ -33,7 +33,7 @@ const SELECT_ORDERS_IN_USE: Sql = Sql {
         FROM json_each(?) AS k"),
 };
 
-/// Removes the holds of orders, if they have been closed since before a time.
+/// Deletes the holds of the given orders that have been closed since before the cutoff.
 const DELETE_CLOSED_HOLDS: Sql = Sql {
     mysql: concat!("DELETE stock_holds
         FROM (SELECT o FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
@@ -49,8 +49,7 @@ impl Store {
     /// Removes the holds of each order whose holds have all been closed since before this time,
     /// page by page. Returns how many.
     ///
-    /// Reads the holds in the order in which they were made, up to the first page without an old
-    /// one.
+    /// Scans the holds in creation order, and stops at the first page that has no old hold.
     pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let before = before
             .duration_since(UNIX_EPOCH)
@@ -126,13 +125,13 @@ fn parse_order_in_use(row: &Row) -> Result<Option<OrderId>, StoreError> {
     Ok(row.optional_string("order_id")?.map(OrderId::stored))
 }
 
-/// How a hold stands to the time of the pruning.
+/// A hold's age, relative to the pruning cutoff.
 struct HoldAge {
     id: u64,
     order_id: OrderId,
-    /// It was made before that time.
+    /// The hold was created before the cutoff.
     is_old: bool,
-    /// It has been closed since before that time.
+    /// The hold has been closed since before the cutoff.
     is_long_closed: bool,
 }
 

@@ -7,7 +7,7 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Hex, Sql, Statement, micros, unhex};
 use crate::store::{Page, PageSize, Store, StoreError};
 
-/// The holds of an order after the record with a number, sorted by key.
+/// Selects an order's holds in key order, starting after the record with a given id.
 const SELECT_ORDER_LINES: Sql = select_hold_rows!(
     "stock_holds AS h FORCE INDEX (stock_holds_order)",
     "stock_holds AS h",
@@ -17,7 +17,7 @@ const SELECT_ORDER_LINES: Sql = select_hold_rows!(
     ORDER BY h.variant_id, h.warehouse_id LIMIT ?"
 );
 
-/// The holds of all orders of customers.
+/// Selects the holds of every order that belongs to one of the given customers.
 const SELECT_HOLDS_OF_CUSTOMERS: Sql = select_hold_rows!(
     concat!(
         "JSON_TABLE(?, '$[*]' COLUMNS (c VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
@@ -38,7 +38,7 @@ const SELECT_HOLDS_OF_CUSTOMERS: Sql = select_hold_rows!(
 );
 
 impl Store {
-    /// A page of an order's holds, sorted by key. The cursor is the number of the last record.
+    /// A page of an order's holds, sorted by key. The cursor is the id of the last record.
     pub(crate) async fn order_lines(
         &self,
         order_id: &OrderId,

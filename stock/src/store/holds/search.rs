@@ -1,8 +1,8 @@
 //! Finds the holds that requests need, however many closed ones their orders have.
 //!
-//! Most orders are small, and the cheapest statement reads all their holds. That statement has a
-//! limit. If it finds more, the search is repeated, and reads of the large orders only what the
-//! requests can change.
+//! Most orders are small, and the cheapest query reads all their holds. That query has a row limit.
+//! If the limit is exceeded, the search is repeated, and for large orders it then reads only the
+//! holds that the requests can change.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,14 +14,14 @@ use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, OrderKind, Request};
 use crate::store::db::statement::{Hex, Sql, Statement, micros, unhex};
 use crate::store::{Store, StoreError};
 
-/// An order with more holds is large.
+/// An order with more holds than this counts as large.
 const MAX_HOLDS_OF_SMALL_ORDER: usize = 200;
 
 /// The most holds that one query reads to explain the rejections of several orders. Beyond that,
 /// each order gets a query.
 const MAX_HOLDS_PER_SHARED_QUERY: usize = 2 * MAX_ORDER_RECORDS;
 
-/// How much the limit grows if many small orders exceed it.
+/// The factor by which the row limit grows if many small orders exceed it together.
 const LIMIT_GROWTH_FACTOR: usize = 4;
 
 const SELECT_HOLDS_OF_ORDERS: Sql = select_hold_rows!(
@@ -37,7 +37,7 @@ const SELECT_HOLDS_OF_ORDERS: Sql = select_hold_rows!(
     "LIMIT ?"
 );
 
-/// Holds by their order and their variant, in all warehouses.
+/// Selects the holds for pairs of order and variant, in all warehouses.
 const SELECT_HOLDS_OF_VARIANTS: Sql = select_hold_rows!(
     concat!("JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', v BIGINT PATH '$[1]')) AS k
         STRAIGHT_JOIN product_stocks AS r FORCE INDEX (product_stocks_key) ON r.variant_id = k.v
@@ -63,7 +63,7 @@ const SELECT_OPEN_HOLDS: Sql =
     select_holds_of_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
 const SELECT_LAPSED_HOLDS: Sql = select_holds_of_order!("WHERE h.order_id = ? AND lapsed > 0");
 
-/// Reads all holds of the order, so only a replacement or a cancellation uses it.
+/// This has to scan all holds of the order, so only replacements and cancellations use it.
 const SELECT_HOLDS_WITH_LOSSES: Sql =
     select_holds_of_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
 
@@ -71,10 +71,10 @@ const SELECT_HOLDS_WITH_LOSSES: Sql =
 /// closed hold shows that not all holds have expired.
 const SELECT_SAMPLE_HOLD: Sql = select_holds_of_order!("WHERE h.order_id = ? LIMIT 1");
 
-/// The search for the holds of some requests.
+/// Builds the queries for the holds that a set of requests needs.
 pub(in crate::store) struct HoldSearch<'a> {
     requests: &'a [&'a Request],
-    /// The orders of which all holds are read.
+    /// The orders whose holds are all read.
     small: BTreeSet<&'a OrderId>,
     large: BTreeSet<&'a OrderId>,
     /// The row limit of the query for all small orders together.

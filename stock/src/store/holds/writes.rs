@@ -21,7 +21,8 @@ macro_rules! sqlite_now {
     };
 }
 
-/// Adds holds that were only locked, as most are. Each column of a `JSON_TABLE` costs time.
+/// Adds holds that were only locked, as most are. They get their own statement with fewer columns,
+/// because each column of a `JSON_TABLE` costs time.
 const INSERT_LOCKED_HOLDS: Sql = Sql {
     mysql: concat!("INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, ordered, placed,
             expires_at, reserved, state, updated_at, counted_at)
@@ -67,8 +68,8 @@ const INSERT_HOLDS: Sql = Sql {
 /// Updates several holds to the same values. The parameters are: whether to keep `expires_at`,
 /// [`common_values`], and the ids.
 ///
-/// Most holds of a transaction are alike, such as "one unit, paid". Such a statement takes half as
-/// long for each as a join with a `JSON_TABLE`.
+/// Most holds in a transaction get the same values, such as "one unit, paid". For those, this
+/// statement takes half as long per hold as a join with a `JSON_TABLE`.
 const UPDATE_HOLDS: Sql = Sql {
     mysql: "UPDATE stock_holds FORCE INDEX (PRIMARY) SET expires_at = IF(?, expires_at, UTC_TIMESTAMP(6) + INTERVAL ? SECOND),
             locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = GREATEST(ordered, ?), placed = ?,
@@ -83,7 +84,8 @@ const UPDATE_HOLDS: Sql = Sql {
         WHERE id IN (SELECT value FROM json_each(?, '$[0]'))"),
 };
 
-/// The most holds in one [`UPDATE_HOLDS`]. MariaDB turns a list of 1,000 numbers into a subquery.
+/// The maximum number of holds in one [`UPDATE_HOLDS`]. MariaDB would turn a list of 1,000 ids into
+/// a subquery.
 const MAX_HOLDS_PER_UPDATE: usize = 500;
 
 /// Sets `expires_at` of several holds again, from a single reading of the database's clock.
@@ -155,10 +157,10 @@ fn is_only_locked(row: &HoldRow) -> bool {
     row.totals == Some(Totals::default()) && row.hold.held.reserved == 0
 }
 
-/// The holds whose times need [`ALIGN_EXPIRY_TIMES`], from the holds of each statement.
+/// Returns the holds that need [`ALIGN_EXPIRY_TIMES`], given the holds that each statement writes.
 ///
-/// Each statement reads the clock. But the holds of one lock must have the very same time, because
-/// they expire together.
+/// Each statement reads the clock separately, but holds that were locked together must get exactly
+/// the same time, because they expire together.
 fn holds_to_align<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
     let mut orders = BTreeMap::<_, Vec<_>>::new();
     for (index, rows) in statements.iter().enumerate() {

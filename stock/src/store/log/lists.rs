@@ -10,8 +10,8 @@ use crate::store::db::row::{Row, damaged_column};
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError, Transaction};
 
-/// Makes a statement that reads entries with their numbers and times, from what follows the
-/// columns.
+/// Builds a query for entries with their ids and timestamps, given the SQL that follows the column
+/// list.
 macro_rules! select_noted_entries {
     ($mysql:literal, $sqlite:literal) => {
         Sql {
@@ -33,10 +33,10 @@ macro_rules! select_noted_entries {
     };
 }
 
-/// How many entries are summed up at once. So no statement takes long.
+/// The log is summed in pages of this size, so that no single query takes long.
 const ENTRIES_PER_SUMMARY_QUERY: u64 = 5_000;
 
-/// The entries of a record from a version on.
+/// Selects a record's entries, starting at a given version.
 const SELECT_ENTRIES_OLDEST_FIRST: Sql = Sql::portable(concat!(
     "SELECT ",
     log_columns!(),
@@ -77,7 +77,8 @@ impl Store {
         Ok(self.history(key, before, size).await?.map(Into::into))
     }
 
-    /// A page of a record's whole entries, of which [`logs`](Self::logs) is the frozen view.
+    /// Returns a page of a record's entries, including their notes. [`logs`](Self::logs) is the
+    /// public version, whose result type cannot change.
     pub(crate) async fn history(
         &self,
         key: StockKey,
@@ -98,8 +99,8 @@ impl Store {
         .await
     }
 
-    /// The stock with which records were created, by their numbers. Leaves out those whose log was
-    /// pruned.
+    /// Returns the stock that each of these records was created with, keyed by record id. Omits
+    /// records whose log was pruned.
     pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, StoreError> {
         if ids.is_empty() {
             return Ok(HashMap::new());
@@ -132,13 +133,13 @@ impl Transaction {
     }
 }
 
-/// A statement that finds the first entries with these numbers.
+/// Builds a query for the first `limit` entries whose ids are in this range.
 pub(in crate::store) fn select_in_range(numbers: &Range<u64>, limit: usize) -> Statement<'static> {
     let values = [numbers.start, numbers.end, limit as u64];
     Statement::new(&SELECT_ENTRIES_IN_RANGE, values.map(Into::into))
 }
 
-/// An entry with its number and its time.
+/// Parses an entry together with its id and timestamp.
 pub(in crate::store) fn parse_noted_entry(row: &Row) -> Result<NotedEntry, StoreError> {
     let Entry { change, note, .. } = parse_entry(row)?;
     let created_at = row.time("created_at")?;

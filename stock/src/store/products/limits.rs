@@ -1,6 +1,6 @@
-//! Lets the limits of orders follow a variant to its new product.
+//! Carries the purchase limits of orders over when a variant moves to a new product.
 //!
-//! An order keeps a limit by its product. Suppose a cart has one shirt with a limit of one, and
+//! An order stores its limits per product. Suppose a cart has one shirt with a limit of one, and
 //! expires. The shirt moves to product 7, and the customer buys another. Unless the first order
 //! gets its limit for product 7 too, its late payment would pass unchecked.
 
@@ -14,11 +14,11 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::{StoreError, Transaction, customers};
 
-/// How many holds share their statements.
+/// How many holds are handled by one pair of read and insert statements.
 const HOLDS_PER_BATCH: usize = 500;
 
-/// The open and the expired holds of records, if their orders have a limit for the record's
-/// product.
+/// Selects the open and expired holds of the given records, if their order has a limit for the
+/// record's product.
 const SELECT_LIMITED_HOLDS: Sql = Sql {
     mysql: "SELECT DISTINCT h.order_id, h.variant_id, c.customer, c.product_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]', product BIGINT PATH '$[1]')) AS k
@@ -41,8 +41,8 @@ struct LimitedHold {
 }
 
 impl Transaction {
-    /// `rows` are locked, and still have their old products. `products` has the new product of each
-    /// variant.
+    /// Copies the orders' limits to the new products. `rows` must be locked, and still have their
+    /// old products. `products` maps each variant to its new product.
     pub(super) async fn carry_over_limits(
         &mut self,
         rows: &[StockRow],

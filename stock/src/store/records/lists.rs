@@ -1,7 +1,7 @@
 //! Pages of records.
 //!
-//! Each statement names its index. Otherwise a database may prefer the primary key, which has the
-//! order of the list, and read the whole table. A warehouse that is NULL means all warehouses.
+//! Each statement names its index. Otherwise a database may prefer the primary key, because it
+//! matches the list's order, and read the whole table. A NULL warehouse matches all warehouses.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -14,7 +14,7 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::{Filter, Page, PageSize, Store, StoreError, skus};
 
-/// Makes a statement that reads records with their SKUs, from what follows the columns.
+/// Builds a query for records with their SKUs, given the SQL that follows the column list.
 macro_rules! select_with_skus {
     ($both:literal) => {
         select_with_skus!($both, $both)
@@ -34,8 +34,8 @@ mod prefix;
 
 pub(crate) use self::prefix::PrefixSearch;
 
-/// How many numbers of records one statement of [`Filter::AvailableBelow`] examines. An index of
-/// the available units would have to be written by every order.
+/// How many record ids one query for [`Filter::AvailableBelow`] scans. There is no index on
+/// available units, because every order would have to update it.
 const IDS_SCANNED_PER_QUERY: u64 = 20_000;
 
 const SELECT_LOW_STOCK: Sql = select_with_skus!(
@@ -49,11 +49,11 @@ const SELECT_LOW_STOCK_IN_WAREHOUSE: Sql = select_with_skus!(
         WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
 );
 
-/// The first record above a number.
 const SELECT_NEXT_RECORD_ID: Sql =
     Sql::portable("SELECT id FROM product_stocks WHERE id > ? ORDER BY id LIMIT 1");
 
-/// SQLite has no name for the index of the key. The plus sign rules out the primary key.
+/// SQLite's index on the key has no name, so it cannot be forced. Instead, the unary plus stops
+/// SQLite from using the primary key.
 const SELECT_BY_VARIANT: Sql = select_with_skus!(
     "FROM product_stocks AS s FORCE INDEX (product_stocks_key)
         WHERE variant_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?",
@@ -90,25 +90,25 @@ const SELECT_RESIDENT_RECORDS: Sql = Sql::portable(concat!(
     "FROM product_stocks AS s WHERE resident_epoch IS NOT NULL AND id > ? ORDER BY id LIMIT ?"
 ));
 
-/// Each SKU has a record, so the table of SKUs has no further ids.
+/// Every SKU has a record, so the table of SKUs does not need to be checked too.
 const SELECT_ANY_ID_IN_RANGE: Sql = Sql::portable(
     "SELECT 1 AS used FROM product_stocks WHERE variant_id >= ? AND variant_id < ?
     UNION ALL SELECT 1 FROM product_stocks WHERE product_id >= ? AND product_id < ?
     LIMIT 1",
 );
 
-/// The records of a list, and how long the store may search for them.
+/// Which records to list, and how long the store may search for them.
 #[derive(Debug)]
 pub(crate) struct Search<'a> {
     pub(crate) filter: &'a Filter,
     /// `None` for all warehouses. [`Filter::Variants`] has its own.
     pub(crate) warehouse_id: Option<Id>,
-    /// After this time, a page ends although it is not full.
+    /// Once this deadline has passed, the page is returned even if it is not full.
     pub(crate) until: Option<Instant>,
 }
 
 impl Store {
-    /// A page of records by number. The cursor is the number up to which records were examined.
+    /// Returns a page of records, ordered by id. The cursor is the last id that was scanned.
     pub async fn list(
         &self,
         filter: &Filter,
@@ -124,8 +124,7 @@ impl Store {
         Ok(page.map(|found| found.item))
     }
 
-    /// A page of records with their SKUs. The cursor is the number up to which records were
-    /// examined.
+    /// Returns a page of records with their SKUs. The cursor is the last id that was scanned.
     pub(crate) async fn search(
         &self,
         search: &Search<'_>,
@@ -175,8 +174,8 @@ impl Store {
         }
     }
 
-    /// A page of the records of these variants, by number. Without a warehouse, it has those of
-    /// all.
+    /// Returns a page of these variants' records, ordered by id. If `warehouse_id` is `None`, all
+    /// warehouses are included.
     pub(crate) async fn list_variants(
         &self,
         variant_ids: &[Id],
@@ -189,7 +188,7 @@ impl Store {
             .await
     }
 
-    /// A page of resident records, by number. The cursor is the number of the last record.
+    /// Returns a page of resident records, ordered by id. The cursor is the id of the last record.
     pub async fn residents(
         &self,
         after: Option<u64>,

@@ -16,8 +16,8 @@ const INSERT_RECORDS: Sql = Sql {
         SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 3 FROM json_each(?)",
 };
 
-/// Writes a row over the version and the fence that were read. For a single row, a good deal faster
-/// than a set of one.
+/// Updates a row if it still has the version and fencing token that were read. For a single row,
+/// this is much faster than [`UPDATE_RECORDS`].
 const UPDATE_RECORD: Sql = Sql {
     mysql: "UPDATE product_stocks SET stock = ?, available_stock = ?, locked_stock = ?, reserved_stock = ?,
             version = ?, fence = ?, held_locked = ?, held_reserved = ?, resident_epoch = ?, resident_sequence = ?,
@@ -29,7 +29,7 @@ const UPDATE_RECORD: Sql = Sql {
         WHERE id = ? AND version = ? AND fence = ?",
 };
 
-/// Writes rows over the versions and the fences that were read.
+/// Updates several rows if they still have the versions and fencing tokens that were read.
 const UPDATE_RECORDS: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (stock BIGINT PATH '$[0]', available BIGINT PATH '$[1]',
             locked BIGINT PATH '$[2]', reserved BIGINT PATH '$[3]', version BIGINT PATH '$[4]',
@@ -50,7 +50,7 @@ const UPDATE_RECORDS: Sql = Sql {
         WHERE id = n.v ->> 10 AND version = n.v ->> 11 AND fence = n.v ->> 12",
 };
 
-/// Notes up to which version the logs of records are pruned.
+/// Records the version up to which each record's log has been pruned.
 const UPDATE_PRUNED_VERSIONS: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]', version BIGINT PATH '$[1]')) AS n
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = n.id
@@ -68,9 +68,9 @@ pub(crate) struct NewRow {
 }
 
 impl Transaction {
-    /// Writes rows if they still have the version and the fence that were read.
-    /// [`StoreError::Conflict`] if one of them has changed. Then others may be written, and the
-    /// transaction must be rolled back.
+    /// Writes rows if they still have the version and the fence that were read. Fails with
+    /// [`StoreError::Conflict`] if any of them has changed. Others may already have been written in
+    /// that case, so the transaction must be rolled back.
     pub async fn write(&mut self, writes: &[RowWrite]) -> Result<(), StoreError> {
         self.execute_all(update(writes)).await
     }
@@ -99,16 +99,17 @@ pub(in crate::store) fn update(writes: &[RowWrite]) -> Option<Statement<'static>
     Some(statement.must_write(writes.len()))
 }
 
-/// A statement that notes pruned logs. Each record has its number and the last pruned version. They
-/// are sorted by key, like all writers lock them.
+/// Builds the statement that records how far logs were pruned. Each value is a record's id and its
+/// last pruned version. The records are sorted by key, which is the order in which all writers lock
+/// them.
 pub(in crate::store) fn update_pruned_versions(
     versions: BTreeMap<StockKey, [u64; 2]>,
 ) -> Statement<'static> {
     Statement::new(&UPDATE_PRUNED_VERSIONS, []).bind_rows(versions.into_values())
 }
 
-/// What is written over a row: its new values, then its number and the version and the fence that
-/// were read.
+/// The parameters for updating a row: its new values, followed by its id, and the version and
+/// fencing token that were read.
 fn update_values(write: &RowWrite) -> [Value<'static>; 13] {
     let StockRow {
         record,

@@ -1,7 +1,8 @@
 //! The table `stock_former_skus`: the SKUs that variants had before they were renamed.
 //!
-//! No key spans both tables of SKUs. So a writer first puts its SKU into `stock_skus`, which makes
-//! it wait for a rename that takes this SKU out. Then it looks for the SKU here.
+//! No unique key spans both SKU tables. So a writer first puts its SKU into `stock_skus`, which
+//! makes it wait for any rename that is removing that SKU. Only then does it look for the SKU in
+//! `stock_former_skus`.
 
 use super::Binding;
 use crate::domain::sku::Sku;
@@ -27,8 +28,8 @@ const SELECT_ANY_FORMER_SKU: Sql = Sql {
 };
 
 impl Store {
-    /// Gives a variant another SKU. [`StoreError::Conflict`] if `present` is outdated, or another
-    /// variant has or had that SKU.
+    /// Gives a variant a new SKU. Fails with [`StoreError::Conflict`] if `present` is outdated, or
+    /// another variant has or had that SKU.
     pub(crate) async fn rename(&self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
         let mut transaction = self.begin().await?;
         let Err(error) = transaction.rename(present, to).await else {
@@ -58,8 +59,8 @@ impl Transaction {
         self.reject_former_skus(&[to]).await
     }
 
-    /// [`StoreError::Conflict`] if one of these SKUs, which this transaction has just written, is a
-    /// former one.
+    /// Fails with [`StoreError::Conflict`] if any of these SKUs, which this transaction has just
+    /// written, is also a former SKU.
     pub(in crate::store) async fn reject_former_skus(
         &mut self,
         skus: &[&Sku],

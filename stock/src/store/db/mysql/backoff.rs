@@ -16,7 +16,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(60);
 pub(super) struct Backoff {
     usual: Duration,
     pause: Duration,
-    /// The pause after the next rejection. Only a success resets it.
+    /// The pause to use after the next rejection. Only a successful check resets it.
     next: Duration,
 }
 
@@ -33,7 +33,7 @@ impl Backoff {
         self.pause
     }
 
-    /// Takes in the error of a check, or `None` after a success.
+    /// Updates the pause after a check. `error` is `None` if the check succeeded.
     pub(super) fn note_result(&mut self, error: Option<&StoreError>) {
         match error {
             None => *self = Self::new(self.usual),
@@ -46,7 +46,7 @@ impl Backoff {
     }
 }
 
-/// Whether the host responds, and the error lasts until an operator changes a setting.
+/// Whether the host responded with an error that will persist until an operator changes a setting.
 pub(super) fn is_permanent_rejection(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(error) => match &**error {

@@ -15,13 +15,14 @@ use crate::store::db::timeout::with_timeout;
 use crate::store::{Access, StoreError, Writers};
 use crate::timing::{QUEUED_LOCK_TIMEOUT, SHARED_LOCK_TIMEOUT};
 
-/// How long a new connection, or a free one, is awaited.
+/// How long to wait for a new connection, or for a free one from the pool.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a session is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum PoolPurpose {
-    /// No statement commits by itself, even if the server has ended its transaction.
+    /// Autocommit is off, so no statement commits by itself, even if the server has ended its
+    /// transaction.
     Transactions,
     #[default]
     SingleStatements,
@@ -30,7 +31,8 @@ pub(super) enum PoolPurpose {
 impl PoolPurpose {
     pub(super) const ALL: [Self; 2] = [Self::Transactions, Self::SingleStatements];
 
-    /// Its number of connections. Transactions that wait for rows leave half of them to reads.
+    /// The number of connections in this pool. Reads get half of the total, so that transactions
+    /// waiting for row locks cannot use them all.
     pub(super) fn pool_size(self, access: Access) -> u32 {
         let half = access.connections / 2;
         match self {
@@ -45,7 +47,7 @@ impl PoolPurpose {
 pub(super) enum AccessMode {
     #[default]
     ReadWrite,
-    /// For a replica, which would accept the writes of an administrator.
+    /// Used for a replica, which would otherwise accept writes from an administrator.
     ReadOnly,
 }
 
@@ -55,9 +57,10 @@ pub(super) struct SessionSetup {
     pub(super) access: Access,
     pub(super) purpose: PoolPurpose,
     pub(super) mode: AccessMode,
-    /// The host in the URL. It tells a server from its copy, which has the same name.
+    /// The host as written in the URL. It distinguishes a server from a copy of it, which reports
+    /// the same name.
     pub(super) host: String,
-    /// Is told which server each connection leads to.
+    /// Is told which server each new connection reaches, so that it can detect a change of server.
     pub(super) data_loss: DataLossSignal,
 }
 
@@ -74,8 +77,9 @@ impl SessionSetup {
         Ok(connected.await?)
     }
 
-    /// `wait_timeout`: after this time of silence the server ends a session. So a process that is
-    /// stopped in the middle of a transaction keeps its rows little longer than a lease.
+    /// How long a session may be idle before the server closes it. This ensures that a process that
+    /// is stopped in the middle of a transaction keeps its row locks only slightly longer than a
+    /// lease.
     pub(super) fn wait_timeout(&self) -> Duration {
         Duration::from_secs(self.access.lease.as_secs() + 1)
     }
@@ -152,7 +156,7 @@ pub(super) async fn connect(options: &MySqlConnectOptions) -> Result<MySqlConnec
         .await
 }
 
-/// Returns options whose first connection reads the certificate files again. The driver keeps the
+/// Returns options whose first connection reads the certificate files again. The driver caches the
 /// files in the options and all their clones, until a TLS option is set.
 pub(super) fn with_current_certificates(options: &MySqlConnectOptions) -> MySqlConnectOptions {
     options.clone().ssl_mode(options.get_ssl_mode())
@@ -161,8 +165,9 @@ pub(super) fn with_current_certificates(options: &MySqlConnectOptions) -> MySqlC
 /// Connects outside of the pools. Returns the connection, which the caller closes, and options for
 /// the same address.
 ///
-/// The driver tries the addresses of a host name one after another. If the first one is silent, it
-/// gets no further in time. Then all addresses are tried at once.
+/// The driver tries the addresses of a host name one after another. If the first one does not
+/// respond, the attempt times out before it reaches the others. In that case, this function tries
+/// all addresses at once.
 pub(super) async fn connect_to_any_address(
     options: &MySqlConnectOptions,
 ) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {

@@ -1,7 +1,8 @@
-//! Checks the hosts of a URL all the time, and moves the connections to the one that takes writes.
+//! Continuously checks the hosts of a URL, and moves the connections to the one that takes writes.
 //!
-//! Each host has a monitor with a connection of its own. A new choice gets new pools, and the
-//! statements for a failed host end at once. A lost COMMIT is then looked up on the new host.
+//! Each host has a monitor with a connection of its own. When the choice changes, new pools are
+//! opened, and statements waiting for a failed host fail immediately. A lost COMMIT is then looked
+//! up on the new host.
 
 mod choice;
 mod doubt;
@@ -30,7 +31,7 @@ use crate::store::db::setbacks::DataLossSignal;
 use crate::store::db::url::{MySqlUrl, host_label};
 use crate::store::{Access, StoreError};
 
-/// The hosts of a URL.
+/// Monitors the hosts of a URL, and publishes the pools of the chosen one.
 pub(super) struct HostFollower {
     pools: PoolFactory,
     monitors: Vec<Monitor>,
@@ -93,8 +94,8 @@ impl HostFollower {
         }
     }
 
-    /// Sets the gauge of primaries, and logs why a writable host is not used, unless that reason is
-    /// `known`.
+    /// Updates `stock_database_primaries`, and logs why each distrusted writable host is not used.
+    /// Reasons in `known` are not logged again.
     fn report_distrusted_writers(&self, known: &[(usize, DistrustReason)]) {
         let primaries = u32::try_from(self.chooser.primary_count()).unwrap_or(u32::MAX);
         gauge!("stock_database_primaries").set(primaries);

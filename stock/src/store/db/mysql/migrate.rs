@@ -1,12 +1,12 @@
-//! Migrates a MySQL or MariaDB database, and finishes a migration that was cut off.
+//! Migrates a MySQL or MariaDB database, and finishes any interrupted migration.
 //!
-//! These servers commit a change of a table at once, so the change and its row in
-//! `_sqlx_migrations` cannot be one transaction. The row is written first, as unfinished. A start
-//! that finds such a row runs the statement again. A statement is atomic, so the response "exists
-//! already" means that all of it was done.
+//! These servers commit a schema change immediately, so it cannot share a transaction with its row
+//! in `_sqlx_migrations`. Instead, the row is written first, marked as unfinished. A process that
+//! finds such a row at startup runs the statement again. Statements are atomic, so an "already
+//! exists" error means that the whole statement was applied.
 //!
-//! A named lock keeps that start waiting while the server still runs the statement of a dead
-//! client.
+//! A named lock makes that process wait while the server is still running a dead client's
+//! statement.
 
 use std::time::Instant;
 
@@ -20,20 +20,21 @@ use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
 
-/// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9
-/// has no MD5.
+/// Named locks belong to the server, not to the database, and have at most 64 characters. So the
+/// name contains a hash of the database's name. The hash is SHA-2, because MySQL 9 has no MD5.
 const TRY_MIGRATION_LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), ?)";
 
 /// How many seconds one attempt waits for the lock. It must be less than [`DATABASE_TIMEOUT`].
 const LOCK_TIMEOUT_SECS: u32 = 2;
 
-/// MariaDB's limit for statements would also end the change of a large table.
+/// Turns off MariaDB's statement time limit, which would otherwise abort the migration of a large
+/// table.
 const DISABLE_STATEMENT_TIMEOUT: &str = "SET autocommit = 1 /*M! , max_statement_time = 0 */";
 
 const SELECT_MIGRATION: &str = "SELECT success, checksum FROM _sqlx_migrations WHERE version = ?";
 
-/// The checksum travels as text. MySQL cannot list its sessions while one has other bytes in its
-/// statement.
+/// The checksum is sent as hex, because MySQL cannot list its sessions while one of them has raw
+/// bytes in its statement.
 const INSERT_UNFINISHED_MIGRATION: &str =
     "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time)
     VALUES (?, ?, FALSE, UNHEX(?), -1)";
@@ -44,8 +45,8 @@ const MARK_MIGRATION_FINISHED: &str =
 const DELETE_UNFINISHED_MIGRATION: &str =
     "DELETE FROM _sqlx_migrations WHERE version = ? AND NOT success";
 
-/// The errors for a table, a column, an index and a constraint (in MariaDB, in MySQL) whose name is
-/// taken.
+/// The errors for a name that is already taken: by a table, a column, an index, and a constraint
+/// (one for MariaDB, one for MySQL).
 const ALREADY_EXISTS_ERRORS: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
 
 /// Brings the tables up to date. Other instances wait until the caller has closed the connection.
@@ -63,8 +64,8 @@ pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreErr
     Ok(apply_all(connection).await?)
 }
 
-/// Waits as long as another session migrates. The session of a dead client keeps the lock until its
-/// statement has ended.
+/// Takes the migration lock, waiting for as long as another session is migrating. A dead client's
+/// session keeps the lock until its statement has ended.
 async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
     if !try_lock(connection).await? {
         tracing::warn!("another session is migrating the database; waiting for it to finish");
@@ -106,8 +107,8 @@ async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError>
     Ok(())
 }
 
-/// Runs a migration for the first time. If a name is taken now, it belongs to another program, and
-/// that is an error.
+/// Runs a migration for the first time. If a name is already taken at this point, it belongs to
+/// another program, so the migration fails.
 async fn apply_new(
     connection: &mut MySqlConnection,
     migration: &Migration,
@@ -138,8 +139,8 @@ async fn apply_new(
     }
 }
 
-/// Finishes a migration that was cut off. After an error its row stays, because the first attempt
-/// may have succeeded.
+/// Finishes an interrupted migration. Its row is kept if this fails, because the first attempt may
+/// have succeeded.
 async fn resume_interrupted(
     connection: &mut MySqlConnection,
     migration: &Migration,
@@ -159,7 +160,7 @@ async fn resume_interrupted(
     }
 }
 
-/// Runs the statement in a transaction. So rows that it writes are committed together with
+/// Runs the statement in a transaction, so that any rows that it writes are committed together with
 /// [`MARK_MIGRATION_FINISHED`].
 async fn execute_migration(
     connection: &mut MySqlConnection,
@@ -191,8 +192,8 @@ async fn mark_finished(
     connection.execute("COMMIT").await.map(drop)
 }
 
-/// Whether the server itself has rejected a statement. Clients and proxies use the numbers from
-/// 2000 and from 9000.
+/// Whether the server itself has rejected a statement. Error numbers in the 2000s and 9000s come
+/// from clients and proxies instead.
 fn is_server_rejection(error: &sqlx::Error) -> bool {
     error_number(error).is_some_and(|number| !matches!(number, 2000..3000 | 9000..10_000))
 }

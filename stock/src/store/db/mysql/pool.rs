@@ -17,11 +17,11 @@ use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use crate::store::db::url::host_label;
 use crate::store::{Access, StoreError};
 
-/// A connection that was used within this time is not tested. If it is closed all the same, its
-/// session replaces it.
+/// A connection that was used this recently is handed out without a ping. If it turns out to be
+/// closed, the session replaces it.
 pub(super) const MAX_IDLE_WITHOUT_PING: Duration = Duration::from_secs(1);
 
-/// All connections to one host. They are made when they are needed.
+/// The two connection pools for one host. Connections are opened on demand.
 #[derive(Debug, Clone)]
 pub(super) struct HostPools {
     transactions: Connections,
@@ -78,7 +78,7 @@ impl HostPools {
         }
     }
 
-    /// Makes new connections with these options, and with the certificate files as they are then.
+    /// Makes future connections use these options, and reread the certificate files.
     pub(super) fn connect_with(&self, options: &MySqlConnectOptions) {
         let options = with_current_certificates(options);
         self.reads.pool.set_connect_options(options.clone());
@@ -119,7 +119,8 @@ impl Connections {
         setup.connect(&self.pool.connect_options()).await
     }
 
-    /// Resolves when the instance gives up this host, with the error for its open statements.
+    /// Resolves when the instance abandons this host, and returns the error for statements still in
+    /// flight.
     pub(in crate::store::db) fn abandoned(&self) -> impl Future<Output = StoreError> + use<> {
         let abandoned = self.abandoned.clone();
         async move {

@@ -6,17 +6,18 @@ use sqlx::{Connection as _, Row as _};
 use crate::store::StoreError;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
 
-/// Servers that can skip locked rows and unpack JSON.
+/// The oldest servers that can skip locked rows and unpack JSON, as named in error messages.
 const SUPPORTED_VERSIONS: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
 const MIN_MYSQL_VERSION: (u32, u32, u32) = (8, 0, 13);
 const MIN_MARIADB_VERSION: (u32, u32, u32) = (10, 6, 0);
 
-/// When InnoDB's log, and the binary log if there is one, are written to the disk.
+/// Reads the settings that control when InnoDB's log, and the binary log if there is one, are
+/// flushed to disk.
 const SELECT_DURABILITY_SETTINGS: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
      CAST(@@sync_binlog AS SIGNED)";
 
-/// Rejects a server that is too old, by what `VERSION()` says. Other products claim to be some
-/// version of MySQL.
+/// Rejects a server whose `VERSION()` is too old. Other products, such as TiDB, also report a MySQL
+/// version there.
 pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     let needed = if found.contains("MariaDB") {
         MIN_MARIADB_VERSION
@@ -49,7 +50,7 @@ pub(super) fn parse_version(version: &str) -> (u32, u32, u32) {
     (next(), next(), next())
 }
 
-/// Explains an error with which the server would reject every write.
+/// Builds the error for a `binlog_format` under which the server would reject every write.
 pub(super) fn binlog_format_error(error: &sqlx::Error) -> sqlx::Error {
     let reason = format!(
         "binlog_format is STATEMENT, so InnoDB would reject all writes; set it to ROW or MIXED on \

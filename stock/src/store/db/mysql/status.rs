@@ -7,8 +7,9 @@ use sqlx::{Executor as _, Row as _};
 
 use super::topology::parse_variables;
 
-/// Fails on a read-only server, which then skips the statements that were sent behind it. The
-/// server itself does not stop an administrator, whose write to a replica can stop the replication.
+/// A statement that fails on a read-only server, which then skips the statements sent after it. It
+/// is needed because `read_only` does not apply to an administrator, whose write to a replica can
+/// break replication.
 ///
 /// `SIGNAL` needs a stored program to be conditional, so the statement overflows the largest
 /// integer instead, and `StoreError` recognizes that error. The variable is a number or a word,
@@ -35,12 +36,12 @@ pub(super) struct ServerStatus {
     /// The name of the server, or of its Galera cluster. It survives a restart, but a copy of the
     /// server's disk can have it too.
     pub(super) name: String,
-    /// Its group in Group Replication.
+    /// The name of the server's group, if it uses Group Replication.
     pub(super) group: Option<String>,
     pub(super) is_galera: bool,
-    /// Whether it is a Galera node that sends its state to another one, or catches up after a
-    /// transfer. Its sessions wait for the changes that it has not applied yet, so it is correct,
-    /// but may be slow.
+    /// Whether the server is a Galera node that is sending its state to another node, or catching
+    /// up after such a transfer. Its sessions wait for changes that it has not applied yet, so its
+    /// results are correct but may be slow.
     pub(super) is_donor: bool,
 }
 
@@ -89,14 +90,14 @@ impl ServerStatus {
         })
     }
 
-    /// Names a database by its server or cluster, whichever address leads to it.
+    /// Identifies a database by its server or cluster, regardless of the address used to reach it.
     pub(super) fn identity(&self, database: &str) -> String {
         format!("{}/{database}", self.group.as_ref().unwrap_or(&self.name))
     }
 }
 
-/// Names a server by its variables. Only MySQL has a UUID. Cloned machines can have the same host
-/// name.
+/// Derives a server's name from its variables. Only MySQL has a UUID. Otherwise the name includes
+/// the port and the server id, because cloned machines can share a host name.
 pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
     let value = |name: &str| variables.get(name).map_or("", String::as_str);
     match value("server_uuid") {
@@ -110,8 +111,8 @@ pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
     }
 }
 
-/// Whether a member is outside of its group, or cut off from most of it. False if the user may not
-/// read the members.
+/// Whether a member is outside of its group, or cut off from most of it. Returns false if the
+/// database user is not allowed to list the members.
 async fn lacks_majority(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
     let members = match connection.fetch_all(SELECT_GROUP_MEMBER_STATES).await {
         Err(sqlx::Error::Database(_)) => return Ok(false),

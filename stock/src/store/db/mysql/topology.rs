@@ -7,7 +7,7 @@ use sqlx::{Executor as _, Row as _};
 
 use super::server::parse_version;
 
-/// ProxySQL responds to exactly this text itself, with its name.
+/// ProxySQL intercepts exactly this query, and replies with its own name.
 const SELECT_VERSION_COMMENT: &str = "select @@version_comment limit 1";
 
 const SHOW_CLUSTER_VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
@@ -73,8 +73,8 @@ pub(super) fn parse_variables(rows: &[MySqlRow]) -> Result<HashMap<String, Strin
     rows.iter().map(pair).collect()
 }
 
-/// Whether this is the response of a cluster that has no `GET_LOCK`: Percona's, or some versions of
-/// MariaDB's.
+/// Whether the error comes from a cluster that does not support `GET_LOCK`, as with Percona and
+/// some MariaDB versions.
 pub(super) fn rejects_named_locks(error: &sqlx::Error) -> bool {
     let reported = error
         .as_database_error()

@@ -13,25 +13,25 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Statement, Value};
 use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
 
-/// Statements share a round trip up to this many bytes, which every server accepts.
+/// Statements are combined into one round trip up to this size, which every server accepts.
 const MAX_ROUND_TRIP_BYTES: usize = 1 << 20;
 
-/// What the database has said to one statement.
+/// The database's response to one statement.
 #[derive(Default)]
 pub(in crate::store) struct Response {
     pub(in crate::store) rows: Vec<Row>,
-    /// How many rows a writing statement has found.
+    /// The number of rows that a write matched.
     pub(in crate::store) written: u64,
 }
 
 /// The rows of statements, each followed by the number of rows that it has written.
 type ResultStream<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
-/// Sends statements with their values written into them, as many at once as fit. `prelude` goes
-/// first and `ending` last, and their responses are left out.
+/// Sends statements with their values inlined, combining as many as fit into each round trip.
+/// `prelude` is sent first and `ending` last, and their responses are discarded.
 ///
-/// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while
-/// it prepares one.
+/// NOTE: never prepare a statement inside a transaction. MariaDB can miss that a transaction was
+/// aborted while it is preparing a statement.
 pub(super) async fn send_inlined(
     connection: &mut MySqlConnection,
     prelude: Option<&str>,
@@ -66,7 +66,7 @@ pub(super) async fn send_inlined(
         .collect())
 }
 
-/// Sends one query after another. The connection prepares each once.
+/// Sends queries one at a time. Each is prepared once per connection.
 pub(super) async fn send_prepared_mysql(
     connection: &mut MySqlConnection,
     statements: &[Statement<'_>],

@@ -7,14 +7,15 @@ use futures_util::future::OptionFuture;
 use crate::store::StoreError;
 use crate::store::db::commits::CommitTracker;
 
-/// A transaction that waits this long for a response may be behind a commit that hangs.
+/// A transaction that waits this long for a response may be stuck behind a hanging commit.
 const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
 
-/// Watches over one round trip. On SQLite, both fields are `None`.
+/// Monitors one round trip for a slow response or an abandoned host. On SQLite, both fields are
+/// `None`.
 pub(super) struct RoundTripWatch<A> {
     /// Resolves when the instance gives up the host of the connection.
     pub(super) abandoned: Option<A>,
-    /// Is told of a slow response. `None` outside of a transaction.
+    /// The tracker to notify if the response is slow. `None` outside a transaction.
     pub(super) commits: Option<CommitTracker>,
 }
 

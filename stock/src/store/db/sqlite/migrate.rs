@@ -1,5 +1,5 @@
-//! Migrates a SQLite file. Each migration is one transaction with its row in `_sqlx_migrations`, so
-//! one that is cut off leaves nothing.
+//! Migrates a SQLite file. Each migration commits together with its row in `_sqlx_migrations`, so
+//! an interrupted one leaves no trace.
 
 use sqlx::Connection as _;
 use sqlx::migrate::Migration;
@@ -9,8 +9,8 @@ use super::BEGIN_IMMEDIATE;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 
-/// Runs the migrations from `first` on. Without `first`, only compares the checksums of those that
-/// were run.
+/// Runs the migrations starting at `first`. If `first` is `None`, only verifies the checksums of
+/// those that have already run.
 pub(in crate::store) async fn migrate(
     writer: &SqlitePool,
     first: Option<u64>,

@@ -1,7 +1,7 @@
-//! Pages of the records whose SKUs begin with a text, sorted by SKU and warehouse.
+//! Pages of the records whose SKUs start with a prefix, sorted by SKU and warehouse.
 //!
-//! The SKUs are a range of their index, so no character of the text has a meaning, as it would have
-//! with `LIKE`. The cursor is the number of a record, like that of any other list.
+//! The search is a range scan of the SKU index, so no character in the prefix is special, as some
+//! would be with `LIKE`. As in other lists, the cursor is a record id.
 
 use std::time::Instant;
 
@@ -26,7 +26,7 @@ pub(crate) struct PrefixSearch<'a> {
     pub(crate) prefix: &'a str,
     /// `None` for all warehouses.
     pub(crate) warehouse_id: Option<Id>,
-    /// After this time, a page ends although it is not full.
+    /// Once this deadline has passed, the page is returned even if it is not full.
     pub(crate) until: Instant,
 }
 
@@ -38,8 +38,9 @@ struct ListPosition {
 }
 
 impl PrefixSearch<'_> {
-    /// `None` if the SKU does not match. In a list of one warehouse, any record of a SKU stands for
-    /// the one there.
+    /// Returns the record's position in the list, or `None` if its SKU does not match. If the list
+    /// is limited to one warehouse, any record of a SKU gets the position of that SKU's record in
+    /// that warehouse.
     fn position_of(&self, found: &WithSku<StockRecord>) -> Option<ListPosition> {
         let sku = found.sku.clone()?;
         sku.as_str().starts_with(self.prefix).then(|| ListPosition {
@@ -48,7 +49,8 @@ impl PrefixSearch<'_> {
         })
     }
 
-    /// How many SKUs are read at once. Each has a record, but not in each warehouse.
+    /// How many SKUs to read at once. Every SKU has a record, but not necessarily in the requested
+    /// warehouse.
     fn skus_per_query(&self, size: PageSize) -> usize {
         let wanted = match self.warehouse_id {
             Some(_) => MAX_PAGE,
@@ -71,7 +73,7 @@ impl PrefixSearch<'_> {
 }
 
 impl Store {
-    /// A page of records. `None` if the record of the cursor does not match the search.
+    /// Returns a page of records, or `None` if the cursor's record does not match the search.
     pub(crate) async fn search_by_prefix(
         &self,
         search: &PrefixSearch<'_>,

@@ -1,10 +1,10 @@
-//! Decides which of several hosts an instance uses, without I/O. Hosts are named by their place in
-//! the URL.
+//! Decides which of several hosts an instance uses, without I/O. Hosts are identified by their
+//! index in the URL.
 //!
 //! An instance stays on its writer while that host takes writes. A replica that becomes writable
-//! after the writer has failed was promoted, and is used at once. A host that takes writes *beside*
-//! another one is a *rival* of that host. It may have been promoted early, but it may also be an
-//! operator's mistake. So it must pass [`HostChooser::distrust_reason`].
+//! after the writer has failed was promoted, and is used at once. A host that takes writes at the
+//! same time as another one is a *rival* of that host. It may have been promoted early, but it may
+//! also be an operator's mistake. So it must pass [`HostChooser::distrust_reason`].
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -44,7 +44,7 @@ pub(super) struct HostChooser {
 }
 
 impl HostChooser {
-    /// Begins with a check of each host.
+    /// Makes the first choice, given one check of each host.
     pub(super) fn new(checks: impl IntoIterator<Item = CheckResult>) -> Self {
         let host = |check| {
             let mut host = Host::default();
@@ -77,7 +77,7 @@ impl HostChooser {
         BTreeSet::from_iter(self.hosts.iter().filter_map(Host::writer_origin)).len()
     }
 
-    /// The hosts that take writes, and must not be used all the same.
+    /// The hosts that take writes but must not be used, each with the reason.
     pub(super) fn distrusted_writers(&self) -> Vec<(usize, DistrustReason)> {
         let writers = self.with_role(Role::Writer);
         let distrusted = writers.filter_map(|(host, _)| Some((host, self.distrust_reason(host)?)));
@@ -92,14 +92,14 @@ impl HostChooser {
         self.seen_entries()
     }
 
-    /// Takes in commits of this instance.
+    /// Records commits that this instance has made.
     pub(super) fn note_commits(&mut self, commits: impl IntoIterator<Item = EntryId>) {
         self.commits.extend(commits);
         let excess = self.commits.len().saturating_sub(MAX_RECENT_COMMITS);
         self.commits.drain(..excess);
     }
 
-    /// Takes in the result of a check.
+    /// Records the result of a check, and updates the choice.
     pub(super) fn note_check(&mut self, host: usize, check: CheckResult) {
         self.hosts[host].note_check(check);
         // A server with two addresses looks like two servers if it restarts between their checks.
@@ -126,7 +126,8 @@ impl HostChooser {
                 None => {}
             }
         }
-        // The writer itself lacks these commits after a restore. Then no other host needs them.
+        // The writer itself lacks these commits if it was restored from a backup. In that case, do
+        // not require them of any other host.
         if self.hosts[writer].is_incomplete() {
             self.commits.clear();
         }
@@ -146,7 +147,8 @@ impl HostChooser {
         self.choice = Some(choice);
     }
 
-    /// Distrusts the hosts that lose against this writer, because they will lack its changes.
+    /// Records `writer` as the chosen host, and distrusts the hosts that it was chosen over,
+    /// because they will lack its changes.
     fn note_writer(&mut self, writer: usize) {
         let Some(origin) = self.hosts[writer].writer_origin() else {
             return;
@@ -167,7 +169,7 @@ impl HostChooser {
         self.hosts[writer].trust();
     }
 
-    /// Makes the hosts between which the instance cannot choose rivals of each other.
+    /// Marks the tied hosts, which the instance cannot choose between, as rivals of each other.
     fn note_tie(&mut self) {
         let tied = Vec::from_iter(self.candidates().map(|(host, _)| host));
         for &host in &tied {
@@ -176,8 +178,8 @@ impl HostChooser {
         }
     }
 
-    /// The choice among the hosts that take writes. Of a Galera cluster, it is the first node that
-    /// is synced, or else the first donor. Any other writer keeps its place.
+    /// Chooses among the hosts that take writes. In a Galera cluster, this picks the first synced
+    /// node, or failing that the first donor. Outside Galera, the current writer is kept.
     fn choose_writer(&self) -> Option<HostChoice> {
         let retained = self.retained_writer();
         let writers: Vec<_> = self
@@ -205,16 +207,17 @@ impl HostChooser {
         Some(HostChoice::Writer { host, status })
     }
 
-    /// The last writer, if it takes writes and keeps its place against other hosts that do.
+    /// Returns the last writer if it still takes writes and has priority over the other hosts that
+    /// do.
     fn retained_writer(&self) -> Option<usize> {
         let (writer, _) = self.last_writer.as_ref()?;
         let keeps_place = self.writer_is_up() && (self.is_settled || self.may_resume(*writer));
         keeps_place.then_some(*writer)
     }
 
-    /// Whether the last writer can go on beside its rivals after an outage. It cannot if other
-    /// instances may have moved to one of them, or if one of them has got changes that the writer
-    /// lacks.
+    /// Whether the last writer can be used again after an outage, although it has rivals. It cannot
+    /// if other instances may have moved to a rival, or if a rival has gained changes that the
+    /// writer lacks.
     fn may_resume(&self, writer: usize) -> bool {
         let this = &self.hosts[writer];
         let is_no_successor = |host: &Host| {
@@ -223,8 +226,8 @@ impl HostChooser {
         };
         let others = self.candidates().map(|(host, _)| &self.hosts[host]);
         let others = Vec::from_iter(others.filter(|host| !host.has_same_origin(this)));
-        // A writer that replicates gets the changes of a rival, so its log cannot show that others
-        // sell there.
+        // A writer that replicates receives its rival's changes, so its log cannot reveal that
+        // other instances are selling on the rival.
         this.replication != Replication::Running
             && this.is_complete()
             && !others.is_empty()
@@ -240,32 +243,33 @@ impl HostChooser {
         let mut rivals = this.rivals.iter();
         let reason = rivals.find_map(|rival| self.distrust_beside_rival(this, *rival));
         reason.or_else(|| {
-            // A replica can restart writable during an outage of the writer. Then the two were
-            // never seen side by side.
+            // A replica can restart as writable during an outage of the writer. In that case, the
+            // two were never seen taking writes at the same time.
             let writer = &self.hosts[self.last_writer.as_ref()?.0];
             let has_restarted = !this.was_replica && writer.writing != WriteState::SteppedDown;
             (has_restarted && this.follows(writer)).then_some(DistrustReason::Replicates)
         })
     }
 
-    /// Why `host` must not replace a host beside which it has taken writes.
+    /// Why `host` must not replace `rival`, after both have taken writes at the same time.
     fn distrust_beside_rival(&self, host: &Host, rival: usize) -> Option<DistrustReason> {
         let other = &self.hosts[rival];
         match other.writing {
             _ if host.has_same_origin(other) => None,
             WriteState::Possible => Some(DistrustReason::OtherHostMayWrite),
             ended if self.is_last_writer(rival) => self.distrust_as_successor(host, ended),
-            // The instance has used neither host, so either may be the outdated one. The operator
-            // has now named it.
+            // The instance has used neither host, so either could be the outdated one. By making
+            // the other host read-only, the operator has now said which.
             WriteState::SteppedDown => None,
-            // The other host may have been stopped as the outdated one, but it may also be the
-            // primary in a restart.
+            // The other host may have been stopped because it is outdated, but it may also be the
+            // primary and merely restarting.
             WriteState::Interrupted if host.follows(other) => Some(DistrustReason::Replicates),
             WriteState::Interrupted => self.distrust_if_behind(host),
         }
     }
 
-    /// Why a rival must not replace the last writer, whose writes have ended in this way.
+    /// Why a rival must not replace the last writer. `ended` says how that writer stopped taking
+    /// writes.
     fn distrust_as_successor(&self, host: &Host, ended: WriteState) -> Option<DistrustReason> {
         if !host.was_replica {
             return Some(DistrustReason::NotPromoted);
@@ -291,8 +295,8 @@ impl HostChooser {
         self.commits.iter().chain(newest).cloned().collect()
     }
 
-    /// The host for reads while none takes writes. An instance keeps its host, because a replica
-    /// may have older records.
+    /// Chooses the host to read from while no host takes writes. An instance stays on its current
+    /// host, because a replica may have older records.
     fn choose_reader(&self) -> Option<HostChoice> {
         let mut readers = self.with_role(Role::ReadOnly);
         let (host, status) = match &self.choice {

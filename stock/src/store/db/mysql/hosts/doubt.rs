@@ -2,16 +2,16 @@
 
 use std::fmt;
 
-/// What an operator does about a host that must not take writes.
+/// Tells the operator how to stop a host from taking writes.
 pub(super) const DEMOTE_ADVICE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
     semi-synchronous primary, where that statement would hang";
 
-/// How an operator makes instances trust a host.
+/// Tells the operator how to make instances trust a host.
 const PROMOTE_ADVICE: &str = "stop any replication on this host, and make it read-only for two seconds; \
     any changes that it lacks will be lost";
 
-/// What to do about a host that is not used, while so many hosts take writes. If it is the only
-/// one, it may well be the true primary, so the advice does not begin with demoting it.
+/// Returns advice about a distrusted host, given how many hosts take writes. If it is the only one,
+/// it may well be the true primary, so the advice does not start with demoting it.
 pub(super) fn operator_advice(primaries: u32) -> String {
     if primaries > 1 {
         format!(
@@ -30,12 +30,12 @@ pub(super) fn operator_advice(primaries: u32) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum DistrustReason {
     FormerPrimary,
-    /// The host beside which it has taken writes may still take them.
+    /// Its rival, which took writes at the same time, may still be taking them.
     OtherHostMayWrite,
     /// It was not seen as a replica before it took writes, so it may be a former primary.
     NotPromoted,
     Replicates,
-    /// The user may not see whether it replicates.
+    /// The database user lacks the privilege to see whether the host replicates.
     MayReplicate,
     MayLackChanges,
 }

@@ -10,44 +10,46 @@ use crate::store::db::mysql::status::{Role, ServerStatus};
 #[derive(Debug, Clone)]
 pub(super) enum CheckResult {
     Responded(HostReport),
-    /// The host may still serve other instances.
+    /// The check failed, but the host may still be serving other instances.
     Failed,
     /// The host has been silent for so long that it counts as stopped.
     Stopped,
 }
 
-/// Whether a host takes writes, and how that has ended.
+/// Whether a host may be taking writes and, if not, how it stopped.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum WriteState {
     /// It takes writes, or may do so for other instances.
     #[default]
     Possible,
-    /// It was made read-only while it ran. That is an operator's decision to hand over.
+    /// The host was made read-only while running, which means that an operator decided to hand
+    /// over.
     SteppedDown,
-    /// It has stopped, or has come back read-only. That happens without any decision.
+    /// The host has stopped, or has come back read-only. This can happen without any operator
+    /// deciding it.
     Interrupted,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Host {
-    /// Its latest response, which is outdated unless `responds`.
+    /// The host's latest response. It is stale unless `responds` is true.
     report: Option<HostReport>,
     responds: bool,
     pub(super) writing: WriteState,
-    /// Whether it was read-only, and has responded to each check since. Then an operator or an
-    /// election has made it writable, and not a restart.
+    /// Whether the host was read-only and has responded to every check since. If it is writable
+    /// now, that was caused by an operator or an election, not by a restart.
     pub(super) was_replica: bool,
-    /// The hosts beside which it has taken writes since it was last read-only.
+    /// The hosts that have taken writes at the same time as this one, since it was last read-only.
     pub(super) rivals: BTreeSet<usize>,
-    /// Whether the instance has written to it, and later to another host. That ends when it is
-    /// read-only.
+    /// Whether the instance wrote to this host and later moved to another one. Reset when the host
+    /// is seen read-only.
     pub(super) is_former_primary: bool,
-    /// Its replication when it last took writes.
+    /// Whether the host was replicating when it last took writes.
     pub(super) replication: Replication,
     /// The newest log entry that it has reported.
     pub(super) newest: Option<EntryId>,
-    /// Whether `newest` has appeared while the instance had no host for writes. Other instances
-    /// may sell here.
+    /// Whether `newest` has appeared while the instance had no host for writes. If so, other
+    /// instances may be selling on this host.
     pub(super) has_new_entry: bool,
 }
 
@@ -92,26 +94,27 @@ impl Host {
         self.was_replica = false;
     }
 
-    /// Forgets all reasons why it may lack changes.
+    /// Clears every reason to suspect that the host lacks changes.
     pub(super) fn trust(&mut self) {
         self.rivals.clear();
         self.is_former_primary = false;
         self.has_new_entry = false;
     }
 
-    /// `None` if it does not respond.
+    /// The host's current status, or `None` if it is not responding.
     pub(super) fn status(&self) -> Option<&ServerStatus> {
         let report = self.report.as_ref().filter(|_| self.responds)?;
         Some(&report.status)
     }
 
-    /// Its origin, while it takes writes.
+    /// The host's origin, or `None` unless it currently takes writes.
     pub(super) fn writer_origin(&self) -> Option<WriteOrigin> {
         let report = self.report.as_ref().filter(|_| self.responds)?;
         (report.status.role == Role::Writer).then(|| report.origin())
     }
 
-    /// Whether both are nodes of one Galera cluster, or the same server, by their latest responses.
+    /// Whether the two hosts are the same server or nodes of one Galera cluster, according to their
+    /// latest responses.
     pub(super) fn has_same_origin(&self, other: &Self) -> bool {
         let mut both = self.report.iter().zip(&other.report);
         both.any(|(this, that)| this.origin() == that.origin())
@@ -123,7 +126,7 @@ impl Host {
         self.replication == Replication::Running && other.replication != Replication::Running
     }
 
-    /// Whether it has all these entries, by its latest response.
+    /// Whether the host had all these entries at its latest response.
     pub(super) fn has_entries(&self, entries: &[EntryId]) -> bool {
         let found = self.log().map_or(&[][..], |log| &log.found);
         entries.iter().all(|entry| found.contains(entry))
@@ -135,7 +138,7 @@ impl Host {
         self.log().is_some_and(|log| !log.is_incomplete)
     }
 
-    /// Whether it lacked an entry that the check of its latest response looked for.
+    /// Whether the host's latest response lacked an entry that the check looked for.
     pub(super) fn is_incomplete(&self) -> bool {
         self.log().is_some_and(|log| log.is_incomplete)
     }

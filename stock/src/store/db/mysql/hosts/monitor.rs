@@ -21,19 +21,19 @@ use crate::store::db::url::host_label;
 /// The usual pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A host that needs longer for a check counts as silent.
+/// A host that takes longer than this to respond to a check counts as silent.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// A host that is silent for this long counts as stopped. Until then, other instances may still use
 /// it.
 const SPLIT_BRAIN_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Has a connection of its own. A restart of the server breaks the connection, so it is always
-/// noticed.
+/// Checks one host over a dedicated connection. A server restart breaks that connection, so
+/// restarts are always noticed.
 pub(super) struct Monitor {
     pub(super) host: usize,
-    /// Since when the host has said nothing, not even an error. A host that rejects this instance
-    /// may serve others.
+    /// When the host stopped responding altogether. An error counts as a response, because a host
+    /// that rejects this instance may still serve others.
     silent_since: Option<Instant>,
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
@@ -122,7 +122,7 @@ impl Monitor {
     }
 }
 
-/// Whether `error` comes from a server that runs, such as "too many connections".
+/// Whether `error` was sent by a running server, such as "too many connections".
 fn is_server_response(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(driver) if driver.as_database_error().is_some() => true,

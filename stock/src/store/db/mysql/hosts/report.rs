@@ -10,16 +10,16 @@ use crate::store::db::mysql::status::{Role, ServerStatus};
 use crate::store::db::mysql::topology::parse_variables;
 use crate::timing::select_within;
 
-/// MariaDB counts the threads that apply changes. They keep running while the primary is down.
-/// MySQL returns no row.
+/// On MariaDB, counts the threads that apply replicated changes, which keep running while the
+/// primary is down. On MySQL, returns no row.
 const SHOW_MARIADB_APPLIERS: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
 
-/// Needs an optional grant.
+/// Finds MySQL's running replication appliers. This needs an optional grant.
 const SELECT_MYSQL_APPLIERS: &str =
     "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'";
 
-/// Tells a server's process from others. A UUID ends with a number that the server draws at random
-/// after each start, and with the hardware address of its machine.
+/// Identifies the running server process. A UUID ends with a random number that the server picks
+/// after each start, followed by the machine's hardware address.
 const SELECT_PROCESS_IDENTITY: &str = "SELECT RIGHT(UUID(), 17)";
 
 /// Each read of the log has a time limit, so that a host with a locked table does not count as
@@ -55,7 +55,8 @@ pub(super) struct WriteOrigin {
 pub(super) enum Replication {
     Running,
     Stopped,
-    /// The user may not see it, or the host takes no writes, or is a Galera node.
+    /// The database user cannot see the replication state, the host takes no writes, or it is a
+    /// Galera node.
     #[default]
     Unknown,
 }
@@ -64,14 +65,15 @@ pub(super) enum Replication {
 #[derive(Debug, Clone, Default)]
 pub(super) struct LogReport {
     pub(super) newest: Option<EntryId>,
-    /// The wanted entries that the host has or has pruned, up to the first that it lacks.
+    /// The wanted entries that the host either has or has pruned, stopping at the first one that
+    /// it lacks.
     pub(super) found: Vec<EntryId>,
     /// Whether it lacks a wanted entry.
     pub(super) is_incomplete: bool,
 }
 
 impl HostReport {
-    /// Reads all but the log.
+    /// Reads everything except the log.
     pub(super) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
         let status = ServerStatus::read(connection).await?;
         let process = if status.is_galera {
@@ -106,8 +108,8 @@ impl HostReport {
 
     /// Reads the newest log entry, and looks for the `wanted` ones.
     ///
-    /// NOTE: the log must be read after the status. Then the newest entry of a read-only primary is
-    /// its last one.
+    /// NOTE: read the log after the status. Only then is the newest entry of a primary that has
+    /// turned read-only certain to be its last.
     pub(super) async fn read_log(
         &mut self,
         connection: &mut MySqlConnection,
@@ -162,8 +164,8 @@ impl LogReport {
     }
 }
 
-/// Returns [`LogReport::found`]. It ends at the first missing entry, because each of those costs a
-/// query.
+/// Returns [`LogReport::found`]. The search stops at the first missing entry, because each missing
+/// entry costs an extra query.
 async fn find_entries(
     connection: &mut MySqlConnection,
     wanted: &[EntryId],

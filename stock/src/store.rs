@@ -38,12 +38,9 @@ mod pruning;
 mod records;
 mod schema;
 mod shared_query;
-#[cfg(feature = "service")]
-mod shipments;
 mod skus;
 mod taken_keys;
 pub mod transaction;
-mod writer_facts;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -54,10 +51,10 @@ use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 use tokio::sync::{Mutex, watch};
 
+use self::db::commits::DataLossSignal;
 use self::db::mysql;
 use self::db::pool::Pool;
 use self::db::row::Row;
-use self::db::setbacks::DataLossSignal;
 use self::db::statement::Statement;
 use self::feed::LogWatermark;
 use self::shared_query::SharedQuery;

@@ -5,10 +5,10 @@ use super::conflict::Cause;
 use super::customers::{self, CustomerSearch};
 use super::db::row::Row;
 use super::db::statement::{Statement, sorted_distinct};
-use super::holds::rows::{self, parse_hold_row};
+use super::holds::parse_hold_row;
 use super::holds::search::HoldSearch;
 use super::records::{self, LockWait};
-use super::{StoreError, Transaction, holds, log, writer_facts};
+use super::{StoreError, Transaction, facts, holds, log};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Entry;
@@ -73,7 +73,7 @@ impl Transaction {
             let limited = &customer_search.limited;
             let mut other_holds = hold_search.select_large_orders();
             other_holds
-                .extend((!limited.is_empty()).then(|| rows::select_by_customers(limited.iter())));
+                .extend((!limited.is_empty()).then(|| holds::select_by_customers(limited.iter())));
             // NOTE: the order of the reads matters, because other transactions commit between them.
             // - A cart's revisions are read before its holds. Each replacement of the cart inserts
             //   the next revision number. If another replacement commits in between, both choose
@@ -92,7 +92,7 @@ impl Transaction {
                 customer_search.statements(),
                 other_holds,
                 vec![log::select_by_requests(&ids)],
-                Vec::from_iter(needs.fence.then(writer_facts::select_fence)),
+                Vec::from_iter(needs.fence.then(facts::select_fence)),
             ];
             let [
                 rows,
@@ -120,7 +120,7 @@ impl Transaction {
                     holds,
                     customer_rows,
                     logged: log::sorted_by_request(parse_rows(&logged, log::parse_entry)?),
-                    fence: writer_facts::parse_fence(&fence)?,
+                    fence: facts::parse_fence(&fence)?,
                 }));
             }
         }

@@ -7,12 +7,14 @@
 
 mod snapshot;
 mod tally;
-mod window;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use anyhow::ensure;
 
 use self::snapshot::{HOLDS_TABLE, LOG_TABLE, RECORDS_TABLE, ScannedTable, Snapshot};
-use self::window::TallyWindow;
+use self::tally::{RecordRow, Tally};
 use super::{Store, StoreError};
 
 pub(crate) use self::snapshot::Variant;
@@ -92,7 +94,7 @@ struct Checker<R> {
 impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
     async fn fill_window(&mut self, window: &mut TallyWindow) -> anyhow::Result<()> {
         self.scan_table(&RECORDS_TABLE, window).await?;
-        let expected = window.tallies().map(tally::Tally::expected_entries);
+        let expected = window.tallies().map(Tally::expected_entries);
         (self.report)(Event::Comparing {
             records: window.tallies().count() as u64,
             entries: expected.fold(0, u64::saturating_add),
@@ -150,6 +152,64 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
             next = page.next;
         }
         Ok(())
+    }
+}
+
+/// The records that one pass over the tables compares. Limiting their number limits the memory that
+/// a check uses.
+///
+/// This holds the tallies for a range of record ids. The range starts out unbounded, and shrinks
+/// whenever it holds too many records.
+#[derive(Debug)]
+struct TallyWindow {
+    capacity: usize,
+    first: u64,
+    /// The first record id that is left for the next pass.
+    end: Option<u64>,
+    /// The tallies are boxed, because a map that is filled in key order leaves half of its slots
+    /// empty.
+    tallies: BTreeMap<u64, Box<Tally>>,
+}
+
+impl TallyWindow {
+    fn new(capacity: usize) -> Self {
+        Self {
+            capacity,
+            first: 0,
+            end: None,
+            tallies: BTreeMap::new(),
+        }
+    }
+
+    /// The empty window of the next pass. `None` after the last pass.
+    fn into_next(self) -> Option<Self> {
+        Some(Self {
+            first: self.end?,
+            ..Self::new(self.capacity)
+        })
+    }
+
+    fn ids(&self) -> RangeInclusive<u64> {
+        self.first..=self.end.map_or(u64::MAX, |end| end - 1)
+    }
+
+    /// Ignores a row whose record belongs to another pass.
+    fn add(&mut self, row: RecordRow) {
+        if !self.ids().contains(&row.stock_id) {
+            return;
+        }
+        let new = || Box::new(Tally::new(row.key));
+        self.tallies
+            .entry(row.stock_id)
+            .or_insert_with(new)
+            .add(row);
+        if self.tallies.len() > self.capacity {
+            self.end = self.tallies.pop_last().map(|(stock_id, _)| stock_id);
+        }
+    }
+
+    fn tallies(&self) -> impl Iterator<Item = &Tally> {
+        self.tallies.values().map(Box::as_ref)
     }
 }
 

@@ -3,25 +3,37 @@
 //! Rows keep their ids, so request ids, holds and feed cursors stay valid. A mark in the target
 //! prevents any instance from starting there until the target has been compared with the source.
 
-mod feed;
-mod rows;
 mod source;
 mod tables;
 mod target;
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 
-use self::rows::RowsDigest;
 use self::source::Source;
-use self::tables::CopiedTable;
+use self::tables::{Cells, CopiedTable};
 use self::target::Target;
 use super::Store;
+use super::db::statement::{Sql, Statement};
 
 /// How many rows are written, read or deleted at once.
 const ROWS_PER_BATCH: usize = 1_000;
+
+/// Removes any rows left by an instance that ran on the target while it was still empty.
+const DELETE_FEED_STATE: Sql = Sql::portable("DELETE FROM stock_feed");
+
+const INSERT_FEED_STATE: Sql = Sql::portable(
+    "INSERT INTO stock_feed (name, numbers, checked, removed) VALUES ('head', ?, '0', 0), ('pruned', ?, ?, ?)",
+);
+
+/// Counts the deleted log entries, given that one entry was written for each version of a record,
+/// starting at 0.
+const COUNT_REMOVED_ENTRIES: &str =
+    "SELECT MAX(0, (SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
+    - (SELECT COUNT(*) FROM product_stock_logs))";
 
 /// What a copy reports while it runs.
 #[derive(Debug, Clone, Copy)]
@@ -36,6 +48,24 @@ pub(crate) enum Progress<'a> {
     Advanced { rows: u64 },
     /// A whole table was copied.
     Copied { table: &'a str, rows: u64 },
+}
+
+/// A checksum of a set of rows. It ignores their order, because databases sort strings differently.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct RowsDigest {
+    rows: u64,
+    sum_of_hashes: u64,
+}
+
+impl RowsDigest {
+    fn add(&mut self, rows: &[Cells]) {
+        for row in rows {
+            let mut hasher = DefaultHasher::new();
+            row.hash(&mut hasher);
+            self.sum_of_hashes = self.sum_of_hashes.wrapping_add(hasher.finish());
+            self.rows += 1;
+        }
+    }
 }
 
 /// Copies the file into `store`, which must be on a server. Returns the number of rows.
@@ -73,7 +103,7 @@ async fn copy_and_verify(
         let copied = copy_table(table, &mut source, target, report).await;
         digests.push(copied.with_context(|| table.name.clone())?);
     }
-    feed::copy_feed_state(&mut source, target).await?;
+    copy_feed_state(&mut source, target).await?;
     report(Progress::Comparing { rows });
     for (table, written) in tables.iter().zip(digests) {
         let compared = compare_table(table, written, target, report).await;
@@ -131,4 +161,36 @@ async fn compare_table(
         written.rows
     );
     Ok(())
+}
+
+/// Carries over the state of the change feed, which SQLite derives from the log but a server
+/// stores.
+///
+/// A cursor from the source stays valid if the copied log has every entry after it. All other
+/// cursors get 410.
+async fn copy_feed_state(source: &mut Source, target: &Target<'_>) -> anyhow::Result<()> {
+    let newest = source.last_row_id("product_stock_logs").await?;
+    let pruned = source
+        .query_number(&last_missing_id_sql(newest))
+        .await?
+        .to_string();
+    let removed = source.query_number(COUNT_REMOVED_ENTRIES).await?;
+    let head = newest.to_string();
+    let store = Statement::new(&INSERT_FEED_STATE, [head.as_str().into()])
+        .bind(pruned.as_str())
+        .bind(pruned.as_str())
+        .bind(removed);
+    target
+        .write(&[Statement::new(&DELETE_FEED_STATE, []), store])
+        .await
+}
+
+/// Builds a query for the highest log id up to `newest` that has no entry, or 0 if there is none.
+fn last_missing_id_sql(newest: u64) -> String {
+    format!(
+        "SELECT IIF(EXISTS (SELECT 1 FROM product_stock_logs WHERE id = {newest}),
+            (SELECT id - 1 FROM product_stock_logs AS l
+                WHERE NOT EXISTS (SELECT 1 FROM product_stock_logs WHERE id = l.id - 1) ORDER BY id DESC LIMIT 1),
+            {newest})"
+    )
 }

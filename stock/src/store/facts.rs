@@ -1,9 +1,21 @@
-//! The table `stock_facts`: single numbers that all instances share.
+//! The table `stock_facts`: single numbers that all instances share. Forwarding needs two of them:
+//! the number of the shop, and the forwarding fence.
+//!
+//! A forwarded request carries the fence value that its sender knows, and commits only while the
+//! fence still has that value. So by raising the fence, a sender cancels all its earlier requests,
+//! wherever they are waiting.
+//!
+//! The writer checks the fence with a write, because only writes conflict between Galera nodes. The
+//! check shares the round trip of the COMMIT, so a writer that hangs inside its transaction has no
+//! lock on the fence. Only a failed check keeps the row locked, until the writer closes the
+//! connection or the server ends its session.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
-use super::{Store, StoreError};
+use super::{DatabaseUrl, Store, StoreError, Transaction};
+use crate::domain::operation::MAX_INTEGER;
 
 const SELECT_FACT: Sql = Sql::portable("SELECT number FROM stock_facts WHERE name = ?");
 
@@ -13,6 +25,30 @@ const UPSERT_FACT: Sql = Sql {
 };
 
 const SHARED_CACHE_FACT: &str = "shared_cache";
+
+const SHOP_NUMBER_FACT: &str = "shop";
+
+/// A missing row counts as 0.
+const FORWARDING_FENCE_FACT: &str = "forwarding_fence";
+
+const INSERT_FACT: Sql = Sql::portable("INSERT INTO stock_facts (name, number) VALUES (?, ?)");
+
+const INSERT_FACT_IF_MISSING: Sql = Sql {
+    mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON DUPLICATE KEY UPDATE number = number",
+    sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO NOTHING",
+};
+
+const DELETE_FACT_WITH_VALUE: Sql =
+    Sql::portable("DELETE FROM stock_facts WHERE name = ? AND number = ?");
+
+/// Always changes the row. So its commit is durable, even if another sender has just raised the
+/// fence.
+const RAISE_FACT: Sql = Sql {
+    mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
+        ON DUPLICATE KEY UPDATE number = GREATEST(number + 1, ?)",
+    sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
+        ON CONFLICT DO UPDATE SET number = MAX(number + 1, ?)",
+};
 
 impl Store {
     /// Records that this instance uses a shared cache, along with the current time.
@@ -41,10 +77,83 @@ impl Store {
         self.execute_in_one_round_trip(upsert_fact("trial", value))
             .await
     }
+
+    /// Returns a random number that distinguishes this database from those of other shops. The
+    /// first call generates it.
+    pub(crate) async fn shop_number(&self) -> Result<u64, StoreError> {
+        if let Some(number) = self
+            .find(select_fact(SHOP_NUMBER_FACT), parse_number)
+            .await?
+            .pop()
+        {
+            return Ok(number);
+        }
+        let drawn = rand::random_range(1..=MAX_INTEGER);
+        self.execute(Statement::new(
+            &INSERT_FACT_IF_MISSING,
+            [SHOP_NUMBER_FACT.into(), drawn.into()],
+        ))
+        .await?;
+        let stored = self
+            .find(select_fact(SHOP_NUMBER_FACT), parse_number)
+            .await?
+            .pop();
+        Ok(stored.unwrap_or(drawn))
+    }
+
+    /// Deletes the number of the shop, unless another instance has replaced it already.
+    pub(crate) async fn forget_shop_number(&self, number: u64) -> Result<(), StoreError> {
+        let delete = Statement::new(
+            &DELETE_FACT_WITH_VALUE,
+            [SHOP_NUMBER_FACT.into(), number.into()],
+        );
+        self.execute(delete).await.map(drop)
+    }
+
+    /// Raises the forwarding fence above a value. Afterwards a request that carries this value has
+    /// either committed, or never will. Only one statement is in flight, so reads keep their
+    /// connections while the tables are locked.
+    pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {
+        let raise = |values: Vec<u64>| async move {
+            let least = values.into_iter().max().unwrap_or_default() + 1;
+            let raise = Statement::new(
+                &RAISE_FACT,
+                [FORWARDING_FENCE_FACT.into(), least.into(), least.into()],
+            );
+            if matches!(self.url, DatabaseUrl::Sqlite(_)) {
+                return self.execute(raise).await.map(drop);
+            }
+            // Send the statement together with its COMMIT, so that an instance that freezes cannot
+            // keep the row locked.
+            self.execute_in_one_round_trip(raise).await
+        };
+        let values = [value];
+        self.shared
+            .fence
+            .run_exclusively(&values, raise)
+            .await
+            .map(drop)
+    }
+}
+
+impl Transaction {
+    /// Commits if the forwarding fence has this value. Otherwise it fails with a conflict.
+    ///
+    /// The check deletes the row with this value, and inserts it again. If the row has another
+    /// value, the insert fails, and the server skips the COMMIT behind it. The check is a write
+    /// because only writes conflict between Galera nodes. It shares the round trip of the COMMIT,
+    /// so a writer that freezes before or after it has no lock on the row. Only a failed check
+    /// keeps the row locked, until the writer closes the connection. If the writer freezes just
+    /// then, no sender can raise the fence until the server ends the session after `wait_timeout`.
+    pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
+        let check = [&DELETE_FACT_WITH_VALUE, &INSERT_FACT]
+            .map(|sql| Statement::new(sql, [FORWARDING_FENCE_FACT.into(), value.into()]));
+        self.commit_after(&check).await
+    }
 }
 
 /// A statement that reads a number.
-pub(super) fn select_fact(name: &'static str) -> Statement<'static> {
+fn select_fact(name: &'static str) -> Statement<'static> {
     Statement::new(&SELECT_FACT, [name.into()])
 }
 
@@ -55,4 +164,18 @@ pub(super) fn upsert_fact(name: &'static str, number: u64) -> Statement<'static>
 
 pub(super) fn since_epoch(time: SystemTime) -> Duration {
     time.duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// A statement that reads the forwarding fence, without a lock.
+pub(super) fn select_fence() -> Statement<'static> {
+    select_fact(FORWARDING_FENCE_FACT)
+}
+
+/// The value in the rows that [`select_fence`] has found.
+pub(super) fn parse_fence(rows: &[Row]) -> Result<u64, StoreError> {
+    rows.first().map_or(Ok(0), parse_number)
+}
+
+fn parse_number(row: &Row) -> Result<u64, StoreError> {
+    row.unsigned("number")
 }

@@ -9,10 +9,10 @@ mod cursor;
 mod data_loss;
 mod head;
 pub(super) mod pruned;
-mod stored;
 mod writers;
 
 use super::db::pool::Pool;
+use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Sql, Statement};
 use super::log::lists::{parse_noted_entry, select_in_range};
@@ -23,6 +23,10 @@ pub(crate) use self::cursor::ChangeCursor;
 pub(super) use self::data_loss::LogWatermark;
 
 const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
+
+/// The maximum number of gaps in the head, so that a cursor fits into a URL. Beyond that, newer
+/// entries wait until older gaps are closed.
+const MAX_GAPS: usize = 200;
 
 /// SQLite needs no stored head: it remembers the newest number even when the log is empty, its
 /// numbers have no gaps, and its commits are on disk before they are visible.
@@ -156,5 +160,12 @@ async fn read_sqlite_head(session: &mut Session) -> Result<Head, StoreError> {
         decided: ChangeCursor::all(newest),
         pruned: ChangeCursor::all(oldest.saturating_sub(1)).union(&skipped),
         newest,
+    })
+}
+
+/// Reads a set of numbers from a column of `stock_feed`.
+fn parse_number_set(row: &Row, column: &str) -> Result<ChangeCursor, StoreError> {
+    ChangeCursor::parse(&row.string(column)?).ok_or_else(|| StoreError::Damaged {
+        reason: format!("stock_feed, {column}: not a set of numbers"),
     })
 }

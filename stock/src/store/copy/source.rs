@@ -9,8 +9,7 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection as _, Executor as _};
 
 use super::ROWS_PER_BATCH;
-use super::rows::Cells;
-use super::tables::CopiedTable;
+use super::tables::{Cells, CopiedTable};
 use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::migrations;

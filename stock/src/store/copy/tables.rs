@@ -6,7 +6,6 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 
 use super::ROWS_PER_BATCH;
-use super::rows::{Cell, Cells};
 use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::row::Row;
@@ -55,6 +54,34 @@ enum ColumnKind {
     /// A column whose name ends in `_at`. In both databases it is read as a string with six
     /// fractional digits.
     Time,
+}
+
+/// A value of a row. `None` is NULL.
+#[derive(Debug, Hash)]
+pub(super) enum Cell {
+    Number(Option<u64>),
+    Text(Option<String>),
+}
+
+/// A row, in the order of its table's columns.
+pub(super) type Cells = Vec<Cell>;
+
+impl Cell {
+    fn value(&self) -> Value<'_> {
+        match self {
+            Self::Number(number) => (*number).into(),
+            Self::Text(text) => text.as_deref().into(),
+        }
+    }
+
+    /// The maximum number of bytes that this value takes up in a statement, where strings are
+    /// hex-encoded.
+    fn max_encoded_len(&self) -> usize {
+        match self {
+            Self::Text(Some(text)) => 20 + 2 * text.len(),
+            Self::Text(None) | Self::Number(_) => 20,
+        }
+    }
 }
 
 /// Lists the tables to copy, by running the migrations on an in-memory database.

@@ -7,8 +7,7 @@
 use anyhow::{Context as _, ensure};
 
 use super::ROWS_PER_BATCH;
-use super::rows::Cells;
-use super::tables::{CopiedTable, leak_sql};
+use super::tables::{Cells, CopiedTable, leak_sql};
 use crate::store::db::mysql::WRITE_GATE;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::schema::COPY_MARK_VERSION;

@@ -1,12 +1,13 @@
 //! Tracks what this process's transactions reveal about the database: which changes it has
-//! confirmed, whether commits finish, and whether it has free space.
+//! confirmed, whether commits finish, whether it has free space, and when it may have lost
+//! commits.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use crate::domain::log::LogEntry;
@@ -153,6 +154,36 @@ impl CommitTracker {
     /// Resolves when a transaction has been slow since the previous call.
     pub(in crate::store) async fn until_slow(&self) {
         self.0.slow.notified().await;
+    }
+}
+
+/// Notifies subscribers when the database may have lost commits, so that caches are cleared. All
+/// clones notify the same subscribers.
+#[derive(Debug, Clone, Default)]
+pub(in crate::store) struct DataLossSignal {
+    sender: watch::Sender<()>,
+    /// The server of the latest connection.
+    server: Arc<Mutex<Option<String>>>,
+}
+
+impl DataLossSignal {
+    pub(in crate::store) fn report(&self) {
+        self.sender.send_replace(());
+    }
+
+    pub(in crate::store) fn subscribe(&self) -> watch::Receiver<()> {
+        self.sender.subscribe()
+    }
+
+    /// Records which server a new connection reached, and reports possible data loss if the server
+    /// has changed. The new server may lack the latest commits, and a cache knows about commits
+    /// before the change feed does.
+    pub(super) fn note_server(&self, name: String) {
+        let mut server = self.server.lock();
+        if server.as_ref().is_some_and(|previous| *previous != name) {
+            self.report();
+        }
+        *server = Some(name);
     }
 }
 

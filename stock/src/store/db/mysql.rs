@@ -26,10 +26,9 @@ use self::hosts::HostFollower;
 use self::pool::HostPools;
 use self::status::ServerStatus;
 use self::topology::Topology;
-use super::commits::CommitTracker;
-use super::setbacks::DataLossSignal;
-use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
+use super::commits::{CommitTracker, DataLossSignal};
 use super::url::MySqlUrl;
+use super::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use crate::store::{Access, DatabaseLock, StoreError};
 
 pub(in crate::store) use self::pool::Connections;

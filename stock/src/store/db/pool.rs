@@ -2,9 +2,8 @@
 
 use sqlx::sqlite::SqlitePool;
 
-use super::commits::CommitTracker;
+use super::commits::{CommitTracker, DataLossSignal};
 use super::session::Session;
-use super::setbacks::DataLossSignal;
 use super::url::DatabaseUrl;
 use super::{mysql, sqlite};
 use crate::store::{Access, StoreError};

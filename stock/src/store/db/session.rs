@@ -10,23 +10,21 @@
 //! to the schema commit by themselves, so they pass the gate only before they run.
 
 mod exchange;
-mod watch;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use futures_util::future::OptionFuture;
 use sqlx::Executor as _;
 use sqlx::mysql::{MySql, MySqlConnection};
 use sqlx::pool::PoolConnection;
 use sqlx::sqlite::Sqlite;
 
 pub(in crate::store) use self::exchange::Response;
-use self::watch::RoundTripWatch;
 use super::commits::{CommitTracker, EntryId};
 use super::mysql::{Connections, WRITE_GATE};
 use super::row::Row;
 use super::statement::{Sql, Statement, micros};
-use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
-use super::{literals, sqlite};
+use super::{DATABASE_TIMEOUT, PING_TIMEOUT, literals, sqlite, with_timeout};
 use crate::store::StoreError;
 
 /// Begins a transaction on MySQL and MariaDB. The savepoint reveals a rollback by the server, which
@@ -46,6 +44,9 @@ const COMMIT_WITH_SAVEPOINT: &str = "RELEASE SAVEPOINT begun;COMMIT";
 
 /// How long to wait for a rollback. After that the connection is closed, which also rolls back.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A transaction that waits this long for a response may be stuck behind a hanging commit.
+const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 enum PooledConnection {
@@ -354,6 +355,37 @@ impl Session {
         }
         if self.is_transaction && matches!(error, StoreError::Full(_)) {
             self.commits.note_full();
+        }
+    }
+}
+
+/// Monitors one round trip for a slow response or an abandoned host. On SQLite, both fields are
+/// `None`.
+struct RoundTripWatch<A> {
+    /// Resolves when the instance gives up the host of the connection.
+    abandoned: Option<A>,
+    /// The tracker to notify if the response is slow. `None` outside a transaction.
+    commits: Option<CommitTracker>,
+}
+
+impl<A: Future<Output = StoreError>> RoundTripWatch<A> {
+    /// Awaits a response, unless the host is abandoned first. Nothing is sent to an abandoned host.
+    async fn await_response<T>(
+        self,
+        response: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        let report_delay = async {
+            if let Some(commits) = self.commits {
+                tokio::time::sleep(SLOW_RESPONSE_THRESHOLD).await;
+                commits.note_slow();
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            Some(error) = OptionFuture::from(self.abandoned) => Err(error),
+            response = response => response,
+            never = report_delay => never,
         }
     }
 }

@@ -1,17 +1,17 @@
 //! A SQLite file: the embedded default, with the same guarantees on one machine.
 
-mod migrate;
-
 use std::time::{Duration, Instant};
 
+use sqlx::Connection as _;
+use sqlx::migrate::Migration;
 use sqlx::sqlite::{
-    SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
+    SqliteConnectOptions, SqliteConnection, SqliteJournalMode, SqlitePool, SqlitePoolOptions,
+    SqliteSynchronous,
 };
 
+use super::migrations;
 use super::url::SqliteUrl;
 use crate::store::StoreError;
-
-pub(in crate::store) use self::migrate::migrate;
 
 /// Takes SQLite's write lock up front. Otherwise a transaction that reads and then writes would
 /// fail if another one wrote in between.
@@ -81,6 +81,67 @@ async fn open_writer(options: &SqliteConnectOptions) -> Result<SqlitePool, Store
             result => return result,
         }
     }
+}
+
+/// Runs the migrations starting at `first`. If `first` is `None`, only verifies the checksums of
+/// those that have already run.
+///
+/// Each migration commits together with its row in `_sqlx_migrations`, so an interrupted one leaves
+/// no trace.
+pub(in crate::store) async fn migrate(
+    writer: &SqlitePool,
+    first: Option<u64>,
+) -> Result<(), StoreError> {
+    let mut connection = writer.acquire().await?;
+    let migrated = apply_migrations(&mut connection, first).await;
+    if migrated.is_err() {
+        // Keep the connection out of the pool, because the failed migration may have left a
+        // transaction open.
+        connection.close_on_drop();
+    }
+    migrated
+}
+
+async fn apply_migrations(
+    connection: &mut SqliteConnection,
+    first: Option<u64>,
+) -> Result<(), StoreError> {
+    let Some(first) = first else {
+        // Call `run_direct` instead of `run`, because the compiler cannot prove that the future of
+        // `run` is `Send`.
+        let compared = migrations::SQLITE.run_direct(None, connection, false);
+        return Ok(compared.await?);
+    };
+    for migration in migrations::SQLITE.migrations.as_ref() {
+        if migration.version.cast_unsigned() < first {
+            continue;
+        }
+        // Retry for as long as the file is locked. Each attempt waits some seconds, but another
+        // process may need longer to migrate a large table.
+        while let Err(error) = apply_migration(connection, migration).await {
+            if !matches!(error, StoreError::Conflict(_)) {
+                return Err(error);
+            }
+            tracing::warn!("another process is writing to the database; waiting to migrate it");
+        }
+    }
+    Ok(())
+}
+
+/// Does nothing if another process has run the migration meanwhile.
+async fn apply_migration(
+    connection: &mut SqliteConnection,
+    migration: &Migration,
+) -> Result<(), StoreError> {
+    let mut transaction = connection.begin_with(BEGIN_IMMEDIATE).await?;
+    migrations::pause_at_failpoint("before", migration).await;
+    migrations::SQLITE
+        .run_direct(Some(migration.version), &mut *transaction, false)
+        .await?;
+    migrations::pause_at_failpoint("during", migration).await;
+    transaction.commit().await?;
+    migrations::pause_at_failpoint("after", migration).await;
+    Ok(())
 }
 
 #[cfg(test)]

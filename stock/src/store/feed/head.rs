@@ -23,8 +23,7 @@
 //! Each instance moves the head once a second, so a first cursor needs to read only a second's
 //! entries. While consumers wait, the instance moves it more often, once for all of them.
 
-use super::stored::{MAX_GAPS, parse_number_set};
-use super::{ChangeCursor, Head, pruned, writers};
+use super::{ChangeCursor, Head, MAX_GAPS, parse_number_set, pruned, writers};
 use crate::failpoint::planted;
 use crate::store::StoreError;
 use crate::store::db::row::Row;

@@ -5,8 +5,7 @@
 //! So numbers that leave the log unrecorded count as pruned, unless the records' versions show that
 //! no entry is missing.
 
-use super::ChangeCursor;
-use super::stored::{MAX_GAPS, parse_number_set};
+use super::{ChangeCursor, MAX_GAPS, parse_number_set};
 use crate::domain::operation::MAX_INTEGER;
 use crate::store::StoreError;
 use crate::store::db::session::Session;

@@ -1,5 +1,10 @@
-//! Pages of the holds of an order or a record, newest first. The cursor is the number of the last
-//! hold.
+//! Pages of holds.
+//!
+//! The holds of an order or a record are listed newest first, and the cursor is the id of the last
+//! hold. Due holds are listed in index order, so that each page reads only a page of rows, however
+//! many holds are due.
+
+use std::time::UNIX_EPOCH;
 
 use super::parse_hold;
 use crate::domain::hold::Hold;
@@ -22,6 +27,50 @@ const SELECT_OPEN_HOLDS_OF_RECORD: Sql = select_holds!(
     "FROM stock_holds AS h INDEXED BY stock_holds_open
         WHERE stock_id = ? AND state = 'open' AND id < ? ORDER BY id DESC LIMIT ?"
 );
+
+/// The parameters are the cursor's time (twice), the cursor's id, and the page size. The SQLite
+/// version uses a UNION, because SQLite would sort every row that an OR matches.
+const SELECT_DUE_HOLDS: Sql = select_holds!(
+    "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
+        WHERE h.expires_at <= UTC_TIMESTAMP(6)
+            AND (h.expires_at > TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND
+                OR h.expires_at = TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND AND id > ?)
+        ORDER BY h.expires_at, id LIMIT ?",
+    "FROM stock_holds AS h
+        WHERE id IN (
+            SELECT id FROM (SELECT id FROM stock_holds INDEXED BY stock_holds_expiry
+                WHERE expires_at > strftime('%Y-%m-%d %H:%M:%f', ?1 / 1000000.0, 'unixepoch')
+                    AND expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now')
+                ORDER BY expires_at, id LIMIT ?4)
+            UNION ALL
+            SELECT id FROM (SELECT id FROM stock_holds INDEXED BY stock_holds_expiry
+                WHERE expires_at = strftime('%Y-%m-%d %H:%M:%f', ?2 / 1000000.0, 'unixepoch') AND id > ?3
+                ORDER BY id LIMIT ?4))
+        ORDER BY h.expires_at, id LIMIT ?4"
+);
+
+/// This has to read all due holds in order to sort them by id.
+const SELECT_DUE_HOLDS_BY_ID: Sql = select_holds!(
+    "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
+        WHERE h.expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
+    "FROM stock_holds AS h INDEXED BY stock_holds_expiry
+        WHERE h.expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now') AND id > ? ORDER BY id LIMIT ?"
+);
+
+/// The position of a hold in the order of expiry.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct DueCursor {
+    micros: u64,
+    id: u64,
+}
+
+/// A page of due holds.
+#[derive(Debug)]
+pub(crate) struct DueHolds {
+    pub(crate) items: Vec<Hold>,
+    /// The cursor of the next page. `None` on the last page.
+    pub(crate) next: Option<DueCursor>,
+}
 
 impl Store {
     /// Returns a page of an order's holds, newest first, including closed ones. The cursor is the
@@ -71,4 +120,45 @@ impl Store {
         })
         .await
     }
+
+    /// Returns a page of the holds that have expired according to the database's clock, ordered by
+    /// id. The cursor is the id of the last hold.
+    pub async fn expired_holds(
+        &self,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
+        let statement = Statement::new(&SELECT_DUE_HOLDS_BY_ID, [after.unwrap_or(0).into()]);
+        self.find_page(statement, size, parse_hold, |hold| {
+            hold.id.unwrap_or_default()
+        })
+        .await
+    }
+
+    /// Returns a page of the holds that have expired according to the database's clock, earliest
+    /// first.
+    pub(crate) async fn due_holds(
+        &self,
+        after: Option<DueCursor>,
+        size: PageSize,
+    ) -> Result<DueHolds, StoreError> {
+        let DueCursor { micros, id } = after.unwrap_or_default();
+        let size = u64::from(size.get());
+        let statement = Statement::new(
+            &SELECT_DUE_HOLDS,
+            [micros, micros, id, size].map(Into::into),
+        );
+        let items = self.find(statement, parse_hold).await?;
+        let is_full = items.len() as u64 == size;
+        let next = items.last().filter(|_| is_full).and_then(due_cursor);
+        Ok(DueHolds { items, next })
+    }
+}
+
+fn due_cursor(hold: &Hold) -> Option<DueCursor> {
+    let time = hold.ends_at()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(DueCursor {
+        micros: u64::try_from(time.as_micros()).ok()?,
+        id: hold.id?,
+    })
 }

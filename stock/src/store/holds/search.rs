@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::rows::parse_hold_row;
+use super::parse_hold_row;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, OrderKind, Request};

@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use super::{parse_change, parse_entry};
 use crate::domain::log::{Entry, LogSummary, LoggedEntry, NotedEntry};
+#[cfg(feature = "service")]
+use crate::domain::operation::Operation;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::store::db::row::{Row, damaged_column};
 use crate::store::db::statement::{Sql, Statement, micros};
@@ -65,6 +67,22 @@ const SELECT_INITIAL_STOCKS: Sql = Sql {
         FROM json_each(?) CROSS JOIN product_stock_logs ON stock_id = value ->> 0 AND version = 0",
 };
 
+/// Finds the newest `deduct` or `reset` of each record. A `remove` is also logged as a reset, but
+/// is excluded because it has a note.
+#[cfg(feature = "service")]
+const SELECT_LAST_COUNT_OR_SHIPMENT: Sql = Sql {
+    mysql: "SELECT wanted AS stock_id, (
+            SELECT action FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
+            WHERE stock_id = wanted AND (action = 'deduct' OR action = 'reset' AND asked IS NULL)
+            ORDER BY stock_id DESC, version DESC LIMIT 1) AS action
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed",
+    sqlite: "SELECT value ->> 0 AS stock_id, (
+            SELECT action FROM product_stock_logs
+            WHERE stock_id = value ->> 0 AND (action = 'deduct' OR action = 'reset' AND asked IS NULL)
+            ORDER BY version DESC LIMIT 1) AS action
+        FROM json_each(?)",
+};
+
 impl Store {
     /// A page of a record's log, newest first. The cursor is the version of the last entry. Empty
     /// if there is no such record.
@@ -109,6 +127,29 @@ impl Store {
             Statement::new(&SELECT_INITIAL_STOCKS, []).bind_rows(ids.iter().map(|id| [id]));
         let read = |row: &Row| Ok((row.unsigned("stock_id")?, row.unsigned("after_stock")?));
         Ok(self.find(statement, read).await?.into_iter().collect())
+    }
+
+    /// Returns, by record id, which happened last to each record: a reset or a shipment. A creation
+    /// counts as a reset. Omits records whose log has neither.
+    #[cfg(feature = "service")]
+    pub(crate) async fn last_counts_or_shipments(
+        &self,
+        ids: &[u64],
+    ) -> Result<HashMap<u64, Operation>, StoreError> {
+        if ids.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let ids = ids.iter().map(|id| [id]);
+        let statement = Statement::new(&SELECT_LAST_COUNT_OR_SHIPMENT, []).bind_rows(ids);
+        let read = |row: &Row| {
+            let stock_id = row.unsigned("stock_id")?;
+            let action = row
+                .optional_string("action")?
+                .and_then(|action| action.parse().ok());
+            Ok(action.map(|action| (stock_id, action)))
+        };
+        let found = self.find(statement, read).await?;
+        Ok(found.into_iter().flatten().collect())
     }
 }
 

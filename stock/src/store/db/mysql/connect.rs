@@ -10,8 +10,8 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 
 use super::{server, status, topology};
-use crate::store::db::setbacks::DataLossSignal;
-use crate::store::db::timeout::with_timeout;
+use crate::store::db::commits::DataLossSignal;
+use crate::store::db::with_timeout;
 use crate::store::{Access, StoreError, Writers};
 use crate::timing::{QUEUED_LOCK_TIMEOUT, SHARED_LOCK_TIMEOUT};
 

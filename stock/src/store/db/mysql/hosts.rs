@@ -5,7 +5,6 @@
 //! up on the new host.
 
 mod choice;
-mod doubt;
 mod host;
 mod monitor;
 mod report;
@@ -19,17 +18,23 @@ use metrics::gauge;
 use sqlx::mysql::MySqlConnectOptions;
 use tokio::sync::watch;
 
-use self::choice::{HostChoice, HostChooser};
-use self::doubt::{DEMOTE_ADVICE, DistrustReason, operator_advice};
+use self::choice::{DistrustReason, HostChoice, HostChooser};
 use self::host::CheckResult;
 use self::monitor::Monitor;
 use super::ChosenHost;
 use super::connect::AccessMode;
 use super::pool::HostPools;
-use crate::store::db::commits::CommitTracker;
-use crate::store::db::setbacks::DataLossSignal;
+use crate::store::db::commits::{CommitTracker, DataLossSignal};
 use crate::store::db::url::{MySqlUrl, host_label};
 use crate::store::{Access, StoreError};
+
+/// Tells the operator how to stop a host from taking writes.
+const DEMOTE_ADVICE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
+    semi-synchronous primary, where that statement would hang";
+
+/// Tells the operator how to make instances trust a host.
+const PROMOTE_ADVICE: &str = "stop any replication on this host, and make it read-only for two seconds; \
+    any changes that it lacks will be lost";
 
 /// Monitors the hosts of a URL, and publishes the pools of the chosen one.
 pub(super) struct HostFollower {
@@ -188,4 +193,20 @@ impl PoolFactory {
 fn unavailable_error(reason: String) -> StoreError {
     // Wrap the text in `InvalidArgument`, because only this sqlx error shows its text unchanged.
     StoreError::Unavailable(Arc::new(sqlx::Error::InvalidArgument(reason)))
+}
+
+/// Returns advice about a distrusted host, given how many hosts take writes. If it is the only one,
+/// it may well be the true primary, so the advice does not start with demoting it.
+fn operator_advice(primaries: u32) -> String {
+    if primaries > 1 {
+        format!(
+            "If this host is a replica or is outdated, {DEMOTE_ADVICE}. To use this host instead, stop \
+             the other one. Then {PROMOTE_ADVICE}"
+        )
+    } else {
+        format!(
+            "If the other host is lost, or you stopped it because it is outdated, {PROMOTE_ADVICE}. \
+             Otherwise restart the primary. If this host is a replica or is outdated, {DEMOTE_ADVICE}"
+        )
+    }
 }

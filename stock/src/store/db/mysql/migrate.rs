@@ -18,7 +18,7 @@ use super::status::{Role, ServerStatus, WRITE_GATE};
 use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
-use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_TIMEOUT, with_timeout};
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. So the
 /// name contains a hash of the database's name. The hash is SHA-2, because MySQL 9 has no MD5.

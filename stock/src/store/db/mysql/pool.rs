@@ -1,8 +1,10 @@
 //! The pools of connections to one host.
 
 use std::io;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use sqlx::Connection as _;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
 use tokio_util::sync::CancellationToken;
@@ -11,10 +13,9 @@ use super::connect::{
     AccessMode, CONNECT_TIMEOUT, PoolPurpose, SessionSetup, with_current_certificates,
 };
 use super::status::ServerStatus;
-use crate::store::db::rejections::{LastEventTime, LastRejection};
-use crate::store::db::setbacks::DataLossSignal;
-use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
+use crate::store::db::commits::DataLossSignal;
 use crate::store::db::url::host_label;
+use crate::store::db::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use crate::store::{Access, StoreError};
 
 /// A connection that was used this recently is handed out without a ping. If it turns out to be
@@ -127,6 +128,44 @@ impl Connections {
             abandoned.cancelled().await;
             let reason = "the database host no longer takes writes";
             sqlx::Error::from(io::Error::new(io::ErrorKind::TimedOut, reason)).into()
+        }
+    }
+}
+
+/// The time of the latest event of one kind. All clones share the same time.
+#[derive(Debug, Clone, Default)]
+struct LastEventTime(Arc<Mutex<Option<Instant>>>);
+
+impl LastEventTime {
+    fn set(&self) {
+        *self.0.lock() = Some(Instant::now());
+    }
+
+    fn is_within(&self, time: Duration) -> bool {
+        self.0.lock().is_some_and(|latest| latest.elapsed() <= time)
+    }
+}
+
+/// The time at which the server last rejected work, although it responded. It tells the pool which
+/// connections to replace.
+///
+/// After a failover, the old server may turn read-only but keep its connections open, while new
+/// connections reach the new server. So connections opened before the rejection are not reused.
+#[derive(Debug, Clone, Default)]
+pub(in crate::store::db) struct LastRejection(LastEventTime);
+
+impl LastRejection {
+    /// Each connection is replaced at most once a second, even if there is no other server.
+    const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
+
+    pub(in crate::store::db) fn note(&self, error: &StoreError) {
+        let is_rejection = match error {
+            StoreError::ReadOnly(_) => true,
+            StoreError::Unavailable(source) => source.as_database_error().is_some(),
+            _ => false,
+        };
+        if is_rejection && !self.0.is_within(Self::REPLACEMENT_INTERVAL) {
+            self.0.set();
         }
     }
 }

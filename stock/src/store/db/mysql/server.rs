@@ -4,7 +4,7 @@ use sqlx::mysql::MySqlPool;
 use sqlx::{Connection as _, Row as _};
 
 use crate::store::StoreError;
-use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_TIMEOUT, with_timeout};
 
 /// The oldest servers that can skip locked rows and unpack JSON, as named in error messages.
 const SUPPORTED_VERSIONS: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";

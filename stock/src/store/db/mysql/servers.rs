@@ -8,10 +8,9 @@ use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
 use super::connect::SessionSetup;
-use super::pool::MAX_IDLE_WITHOUT_PING;
+use super::pool::{LastRejection, MAX_IDLE_WITHOUT_PING};
 use super::*;
 use crate::domain::operation::{Quantity, StockKey};
-use crate::store::db::rejections::LastRejection;
 use crate::store::{DatabaseUrl, Writers};
 
 fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {

@@ -11,7 +11,7 @@ use crate::store::conflict::Cause;
 use crate::store::db::literals::inline_values;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Statement, Value};
-use crate::store::db::timeout::{DATABASE_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_TIMEOUT, with_timeout};
 
 /// Statements are combined into one round trip up to this size, which every server accepts.
 const MAX_ROUND_TRIP_BYTES: usize = 1 << 20;

@@ -7,8 +7,8 @@
 //! also be an operator's mistake. So it must pass [`HostChooser::distrust_reason`].
 
 use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
 
-use super::doubt::DistrustReason;
 use super::host::{CheckResult, Host, WriteState};
 use super::report::{Replication, WriteOrigin};
 use crate::store::db::commits::{EntryId, MAX_RECENT_COMMITS};
@@ -28,6 +28,40 @@ pub(super) enum HostChoice {
     },
     /// Both hosts take writes, and would sell the same units.
     Neither([usize; 2]),
+}
+
+/// Why a host that takes writes is not used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum DistrustReason {
+    FormerPrimary,
+    /// Its rival, which took writes at the same time, may still be taking them.
+    OtherHostMayWrite,
+    /// It was not seen as a replica before it took writes, so it may be a former primary.
+    NotPromoted,
+    Replicates,
+    /// The database user lacks the privilege to see whether the host replicates.
+    MayReplicate,
+    MayLackChanges,
+}
+
+impl fmt::Display for DistrustReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::FormerPrimary => {
+                "this instance has already moved from this host to another primary"
+            }
+            Self::OtherHostMayWrite => "the primary may still take writes",
+            Self::NotPromoted => "this host came up writable, so it may be outdated",
+            Self::Replicates => "this host is still replicating, so it was not promoted",
+            Self::MayReplicate => {
+                "this host may still be replicating; to check, the database user needs SELECT on \
+                 performance_schema.replication_applier_status"
+            }
+            Self::MayLackChanges => {
+                "changes that this instance has seen were not found on this host"
+            }
+        })
+    }
 }
 
 /// What an instance knows about its hosts.

@@ -15,8 +15,8 @@ use crate::store::db::mysql::backoff::{Backoff, is_permanent_rejection};
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect;
 use crate::store::db::mysql::status::Role;
-use crate::store::db::timeout::with_timeout;
 use crate::store::db::url::host_label;
+use crate::store::db::with_timeout;
 
 /// The usual pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);

@@ -226,14 +226,14 @@ fn classify_mysql(number: u16, message: &str) -> ErrorConstructor {
     match number {
         // These conflicts mean: record changed since last read, lock wait timeout, locks given up,
         // or deadlock.
-        1020 | 1205 | 1206 | 1213 | 1689 | 3058 | 3572 => conflict,
+        1020 | 1205 | 1206 | 1213 | 1689 | 3058 | 3572 => conflict_error,
         // These conflicts mean: temporary error, table definition changed, statement must be
         // prepared again, or rolled back by the cluster.
-        1297 | 1412 | 1615 | 3101 => conflict,
+        1297 | 1412 | 1615 | 3101 => conflict_error,
         // Treat a missing savepoint as a conflict, because it shows that the server has rolled the
         // transaction back.
-        1305 if says(&["SAVEPOINT"]) => conflict,
-        number if STATEMENT_TIMEOUT_ERRORS.contains(&number) => conflict,
+        1305 if says(&["SAVEPOINT"]) => conflict_error,
+        number if STATEMENT_TIMEOUT_ERRORS.contains(&number) => conflict_error,
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
         // The transaction, the server, InnoDB or the schema is read-only.
         1792 | 1836 | 1874 | 3989 => StoreError::ReadOnly,
@@ -242,7 +242,7 @@ fn classify_mysql(number: u16, message: &str) -> ErrorConstructor {
         1062 if says(&["product_stock_logs_request"]) => StoreError::DuplicateRequest,
         // Treat a duplicate primary key as a conflict, because two Galera nodes that both count in
         // steps of 1 can give two rows the same id.
-        1062 if message.ends_with("PRIMARY'") => conflict,
+        1062 if message.ends_with("PRIMARY'") => conflict_error,
         1046 | 1049 => StoreError::MissingDatabase,
         1054 | 1146 => StoreError::MissingTable,
         // The server has no space: disk full, error writing a file, table full, or undo log full.
@@ -277,7 +277,7 @@ fn classify_mysql(number: u16, message: &str) -> ErrorConstructor {
 fn classify_sqlite(code: u32, message: &str) -> ErrorConstructor {
     match code & 0xff {
         // SQLITE_BUSY, SQLITE_LOCKED and SQLITE_PROTOCOL mean a conflict with another process.
-        5 | 6 | 15 => conflict,
+        5 | 6 | 15 => conflict_error,
         // SQLITE_READONLY means that the file cannot be written.
         8 => StoreError::ReadOnly,
         // SQLITE_NOMEM, SQLITE_IOERR and SQLITE_CANTOPEN mean that memory or the file is not
@@ -296,7 +296,7 @@ fn classify_sqlite(code: u32, message: &str) -> ErrorConstructor {
     }
 }
 
-fn conflict(error: Arc<Driver>) -> StoreError {
+fn conflict_error(error: Arc<Driver>) -> StoreError {
     StoreError::Conflict(Some(error))
 }
 

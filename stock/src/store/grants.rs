@@ -6,7 +6,7 @@
 
 use sqlx::mysql::MySqlDatabaseError;
 
-use self::Right::{Delete, Insert, Select, Update};
+use self::Privilege::{Delete, Insert, Select, Update};
 use super::{DatabaseUrl, Store, StoreError};
 
 /// The privileges without which orders or probes fail.
@@ -44,31 +44,35 @@ pub(crate) struct Grant {
     table: &'static str,
     /// Any of its columns, for the statements that need one.
     column: &'static str,
-    rights: &'static [Right],
+    privileges: &'static [Privilege],
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Right {
+enum Privilege {
     Select,
     Insert,
     Update,
     Delete,
 }
 
-const fn grant_on(table: &'static str, column: &'static str, rights: &'static [Right]) -> Grant {
+const fn grant_on(
+    table: &'static str,
+    column: &'static str,
+    privileges: &'static [Privilege],
+) -> Grant {
     Grant {
         table,
         column,
-        rights,
+        privileges,
     }
 }
 
 impl Grant {
     /// Builds SQL that requires these privileges on the table, but only prepares statements without
     /// running them.
-    fn probe_sql(&self, rights: &[Right]) -> String {
+    fn probe_sql(&self, privileges: &[Privilege]) -> String {
         let Self { table, column, .. } = self;
-        let statements = rights.iter().map(|right| match right {
+        let statements = privileges.iter().map(|privilege| match privilege {
             Select => format!("SELECT {column} FROM {table}"),
             Insert => format!("INSERT INTO {table} ({column}) VALUES (?)"),
             Update => format!("UPDATE {table} SET {column} = ? WHERE FALSE"),
@@ -90,20 +94,20 @@ impl Store {
         }
         let all: String = grants
             .iter()
-            .map(|grant| grant.probe_sql(grant.rights))
+            .map(|grant| grant.probe_sql(grant.privileges))
             .collect();
         if !self.is_denied(&all).await? {
             return Ok(missing);
         }
         for grant in grants {
-            let mut rights = Vec::new();
-            for &right in grant.rights {
-                if self.is_denied(&grant.probe_sql(&[right])).await? {
-                    rights.push(format!("{right:?}").to_uppercase());
+            let mut privileges = Vec::new();
+            for &privilege in grant.privileges {
+                if self.is_denied(&grant.probe_sql(&[privilege])).await? {
+                    privileges.push(format!("{privilege:?}").to_uppercase());
                 }
             }
-            if !rights.is_empty() {
-                missing.push(format!("{} ON {}", rights.join(", "), grant.table));
+            if !privileges.is_empty() {
+                missing.push(format!("{} ON {}", privileges.join(", "), grant.table));
             }
         }
         Ok(missing)

@@ -15,8 +15,8 @@ macro_rules! select_holds {
     };
 }
 
-/// Like [`select_holds`], but for a [`HoldRow`]. Takes the tables
-/// for each dialect, and the SQL that follows them.
+/// Like [`select_holds`], but for a [`HoldRow`]. Takes the tables for each dialect, and the SQL
+/// that follows them.
 macro_rules! select_hold_rows {
     ($mysql:expr, $sqlite:expr, $rest:literal) => {
         select_holds!(

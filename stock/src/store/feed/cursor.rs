@@ -7,7 +7,7 @@ use crate::domain::operation::MAX_INTEGER;
 
 /// The maximum number of gaps in a parsed cursor. No version of this program issues cursors with
 /// that many.
-const MAX_GAPS_IN_TEXT: usize = 2_000;
+const MAX_PARSED_GAPS: usize = 2_000;
 
 /// A set of log numbers: everything up to the newest one, except for some gaps. Its string form is
 /// the newest number followed by the gaps, such as `1200,1187-1190`.
@@ -31,7 +31,7 @@ impl ChangeCursor {
             let gap = parse_number(first)?..parse_number(last)? + 1;
             let previous_end = gaps.last().map_or(0, |previous| previous.end);
             let is_in_order = previous_end < gap.start && !gap.is_empty() && gap.end <= newest;
-            if !is_in_order || gaps.len() == MAX_GAPS_IN_TEXT {
+            if !is_in_order || gaps.len() == MAX_PARSED_GAPS {
                 return None;
             }
             gaps.push(gap);

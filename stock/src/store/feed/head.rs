@@ -35,7 +35,7 @@ const NUMBERS_PER_QUERY: usize = 2_000;
 
 /// If the head is more than this many numbers behind, it skips entries older than a minute without
 /// reading them.
-const MAX_BACKLOG: u64 = 100_000;
+const MAX_HEAD_BACKLOG: u64 = 100_000;
 
 /// How many times to try storing the head before reporting a conflict. Retries are needed because
 /// cluster nodes reject one of two simultaneous writes.
@@ -89,7 +89,7 @@ async fn add_decided_numbers(
     mut head: ChangeCursor,
     newest: u64,
 ) -> Result<ChangeCursor, StoreError> {
-    if newest - head.newest() > MAX_BACKLOG {
+    if newest - head.newest() > MAX_HEAD_BACKLOG {
         let old = writers::find_minute_old_entry(session, head.newest() + 1, newest).await?;
         head = ChangeCursor::all(old).without(&head.gaps()).union(&head);
     }

@@ -204,7 +204,7 @@ impl Instance {
         let mut clean = true;
         let mut step = |name: &'static str, done: bool| {
             if !done {
-                tracing::warn!(step = name, "a step of the shutdown took too long");
+                tracing::warn!(step = name, "a shutdown step timed out");
                 clean = false;
             }
         };

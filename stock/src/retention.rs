@@ -29,7 +29,7 @@ async fn prune(store: &Store, retention: Duration) {
         }
         Err(error) => tracing::warn!(
             error = %chain(&error),
-            "old log entries were not removed"
+            "failed to delete old log entries"
         ),
     }
 }

@@ -56,29 +56,31 @@ pub const SHORTEST_TOKEN: usize = 16;
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
 pub struct Settings {
-    /// Database URL: mysql://, mariadb:// or sqlite:. For TLS, add ssl-mode, ssl-ca, ssl-cert and
-    /// ssl-key [default: sqlite:stock.db]
+    /// URL of the database, starting with mysql://, mariadb:// or sqlite:. For TLS, add the
+    /// parameters ssl-mode, ssl-ca, ssl-cert and ssl-key [default: sqlite:stock.db]
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     pub database_url: Option<Secret>,
     /// Database password, not percent-encoded. Overrides the one in DATABASE_URL
     #[arg(long, env = "DATABASE_PASSWORD", hide_env_values = true)]
     pub database_password: Option<Secret>,
-    /// Maximum number of database connections, 2 to 1000, half of which are for changes. Ignored
-    /// with SQLite
+    /// Maximum number of database connections, 2 to 1000. Half of them are used for changes.
+    /// Ignored with SQLite
     #[arg(long, env = "STOCK_DATABASE_CONNECTIONS", default_value = "32", value_parser = number(2..=1_000_u32))]
     pub database_connections: u32,
-    /// Whether `stock serve` and `stock import --apply` migrate the database: on, or off for users
-    /// without DDL rights (see `stock migrate`)
+    /// Whether `stock serve` and `stock import --apply` create and update the tables: on or off.
+    /// Turn it off if the database user has no DDL rights, and run `stock migrate` separately
     #[arg(long, env = "STOCK_MIGRATE", default_value = "on", value_parser = switch, action = ArgAction::Set)]
     pub migrate: bool,
     /// Do not create or update the tables (same as STOCK_MIGRATE=off)
     #[arg(long, conflicts_with = "migrate")]
     pub no_migrate: bool,
-    /// Comma-separated lock node URLs: redis://, redis+sentinel://, redis+cluster:// or unix://.
-    /// Use rediss for TLS [default: none; with SQLite, in-process nodes]
+    /// URLs of the lock nodes, separated by commas. Each starts with redis://, redis+sentinel://,
+    /// redis+cluster:// or unix://. For TLS, write rediss instead of redis [default: none; with
+    /// SQLite, in-process nodes]
     #[arg(long, env = "REDLOCK_NODES", hide_env_values = true)]
     pub redlock_nodes: Option<Secret>,
-    /// How long a restarted lock node waits before voting: max-ttl, off, or 1 to 86400 seconds
+    /// The restart guard, or how long a restarted lock node must wait before it votes: max-ttl,
+    /// off, or 1 to 86400 seconds
     #[arg(long, env = "REDLOCK_RESTART_GUARD", default_value = "max-ttl", value_parser = restart_guard)]
     pub redlock_restart_guard: RestartGuard,
     /// Host name of the Redis server that all instances share for the cache and resident records
@@ -99,37 +101,39 @@ pub struct Settings {
     #[arg(long, env = "REDIS_TLS", default_value = "off", value_parser = switch, action = ArgAction::Set)]
     pub redis_tls: bool,
     /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders
-    /// before they reach the database, so losing Redis data can lose orders
+    /// before they reach the database, so orders can be lost if Redis loses data
     #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = word::<RepositoryKind>)]
     pub repository: RepositoryKind,
-    /// With resident, how far the database may lag behind Redis, 0 to 600 seconds. A lag speeds up
-    /// short bursts, but unwritten orders are lost if Redis loses data
+    /// How far the database may lag behind Redis for resident records, 0 to 600 seconds. A lag
+    /// speeds up short bursts, but if Redis loses data, the orders that have not reached the
+    /// database are lost
     #[arg(long, env = "STOCK_RESIDENT_LAG", default_value = "0", value_parser = seconds(0..=600))]
     pub resident_lag: Duration,
     /// Maximum number of records in this instance's cache, 0 to 100000000
     #[arg(long, env = "STOCK_CACHE_CAPACITY", default_value = "100000", value_parser = number(0..=100_000_000_u64))]
     pub cache_capacity: u64,
-    /// Comma-separated records that `stock serve` caches at startup, as VARIANT/WAREHOUSE ids.
-    /// Requires REDIS_HOST
+    /// Records that `stock serve` loads into the cache at startup, separated by commas. Give each
+    /// as VARIANT/WAREHOUSE ids. Requires REDIS_HOST
     #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = record)]
     pub cache_warm: Vec<StockKey>,
     /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h) [default:
-    /// never]. A request retried after that is applied again
+    /// never]. If a client retries a request after that time, it is applied again
     #[arg(long, env = "STOCK_RETENTION", value_parser = age)]
     pub retention: Option<Duration>,
     /// Address and port to listen on. Port 0 picks a free port. Non-loopback addresses require a
     /// token
     #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = address)]
     pub bind: SocketAddr,
-    /// Token with full access, sent as `Authorization: Bearer …`. Use visible ASCII characters, at
-    /// least 16 if other machines can connect [default: none]
+    /// Token with full access, which clients send as `Authorization: Bearer …`. It must consist of
+    /// visible ASCII characters, and needs at least 16 if other machines can connect [default:
+    /// none]
     #[arg(long, env = "STOCK_API_TOKEN", hide_env_values = true)]
     pub api_token: Option<Secret>,
-    /// Comma-separated list of allowed host names [default: any if a token is set, else localhost
-    /// and IP addresses]
+    /// Host names that clients may use to reach the service, separated by commas [default: any if
+    /// a token is set, else localhost and IP addresses]
     #[arg(long, env = "STOCK_HOSTS", value_delimiter = ',', value_parser = host)]
     pub hosts: Vec<String>,
-    /// Comma-separated origins of other websites that may call the service from a browser
+    /// Origins of other websites that may call the service from a browser, separated by commas
     #[arg(long, env = "STOCK_ORIGINS", value_delimiter = ',', value_parser = origin)]
     pub origins: Vec<HeaderValue>,
     /// PEM file with the certificate chain for HTTPS [default: plain HTTP]
@@ -144,17 +148,17 @@ pub struct Settings {
     /// Timeout for reading a request and for responding to it, 1 to 600 seconds
     #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
     pub request_timeout: Duration,
-    /// Maximum number of reads in flight, and separately of changes, 1 to 1000000. Further
-    /// requests get 503
+    /// Maximum number of requests in flight, 1 to 1000000, counted separately for reads and for
+    /// changes. Requests beyond the limit get a 503 response
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
-    /// Maximum number of client connections, 1 to 1000000. Each additional concurrent request on
-    /// an HTTP/2 connection counts as one. Lowered if the hard limit on open files is too
-    /// small
+    /// Maximum number of client connections, 1 to 1000000. On HTTP/2, each additional concurrent
+    /// request counts as another connection. The service lowers this maximum if the hard limit on
+    /// open files is too small
     #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub clients: usize,
-    /// How long a connection may stay idle, 1 to 3600 seconds. Must exceed the load balancer's
-    /// idle timeout
+    /// How long a connection may stay idle, 1 to 3600 seconds. Set it higher than your load
+    /// balancer's idle timeout
     #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds(1..=3_600))]
     pub idle_timeout: Duration,
     /// How long to keep serving after SIGTERM while /readyz returns 503, 0 to 600 seconds
@@ -179,7 +183,7 @@ impl Settings {
         self.redis()?;
         let token = self.api_token.as_ref().map_or("-", Secret::reveal);
         if token.ends_with('\r') {
-            let reason = "it ends with a carriage return (\\r), as lines from Windows do";
+            let reason = "the token ends with a carriage return (\\r), as in a Windows line ending";
             return Err(SettingsError::new("STOCK_API_TOKEN", "***", reason));
         }
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -219,7 +223,7 @@ impl Settings {
         if nodes.iter().any(String::is_empty) {
             return Err(SettingsError::of_nodes(
                 &nodes,
-                "it has a comma without a URL",
+                "the list has a comma without a URL",
             ));
         }
         Ok(nodes)
@@ -274,12 +278,13 @@ impl Settings {
             _ if self.bind.ip().is_loopback() => return Ok(()),
             Some(SHORTEST_TOKEN..) => return Ok(()),
             Some(length) => {
-                format!("has {length} characters, of which {SHORTEST_TOKEN} are needed")
+                format!("has {length} characters, but needs at least {SHORTEST_TOKEN}")
             }
-            None => "is not set, nor is STOCK_TOKENS".to_owned(),
+            None => "is not set, and neither is STOCK_TOKENS".to_owned(),
         };
         let reason = format!(
-            "other machines can connect, and STOCK_API_TOKEN {wrong}; without a token, use a loopback address"
+            "other machines can connect, but STOCK_API_TOKEN {wrong}; to run without a token, use \
+             a loopback address"
         );
         Err(SettingsError::new("STOCK_BIND", self.bind, reason))
     }

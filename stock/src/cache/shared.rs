@@ -90,7 +90,7 @@ impl Shared {
             Some(Hint::Cleared) => self.clear(),
             None => tracing::debug!(
                 message,
-                "an instance of another version sends unknown messages"
+                "ignoring an unknown cache message from an instance of another version"
             ),
         }
     }

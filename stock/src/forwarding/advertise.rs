@@ -29,7 +29,8 @@ impl Advertised {
             None if self.bound.ip().is_unspecified() => {
                 let ip = self.own_ip(config).await;
                 let ip = ip.context(
-                    "no local address leads to the database or a lock node; set STOCK_ADVERTISE",
+                    "no local address has a route to the database or a lock node; set \
+                     STOCK_ADVERTISE",
                 )?;
                 SocketAddr::new(ip, self.bound.port()).to_string()
             }

@@ -33,7 +33,7 @@ impl Connection {
         let address = &endpoint.address;
         ensure!(
             endpoint.certificate.is_some() || !member.needs_tls,
-            "it has no TLS, unlike this instance"
+            "this instance uses TLS, but the writer has no TLS certificate"
         );
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
@@ -49,7 +49,7 @@ impl Connection {
         let proof = String::from_utf8_lossy(&proof);
         ensure!(
             Assertion::Here { challenge }.signer(&proof) == Some(writer),
-            "another program answers there"
+            "a different program is responding at the writer's address"
         );
         connection.credential = member.identity.sign(Assertion::Forward { writer });
         Ok(connection)
@@ -86,7 +86,7 @@ impl Connection {
         self.http.ready().await?;
         let response = self.http.send_request(request).await?;
         let status = response.status();
-        ensure!(status.is_success(), "{path} has the status {status}");
+        ensure!(status.is_success(), "{path} returned status {status}");
         let body = to_bytes(Body::new(response.into_body()), MAX_MESSAGE).await;
         body.context("the response was cut off")
     }

@@ -230,7 +230,7 @@ impl Candidate {
         while self.known_shop() == elected {
             sleep(SHOP_NUMBER_TTL).await;
             if let Err(error) = self.shop_number().await {
-                tracing::debug!(error = %chain(&error), "cannot read the number of the shop");
+                tracing::debug!(error = %chain(&error), "cannot read the shop number from the database");
             }
         }
     }

@@ -69,7 +69,7 @@ impl Member {
                 }
                 Err(error) if !has_failed => {
                     tracing::warn!(
-                        "cannot tell other instances the address of this one: {error:#}"
+                        "cannot register this instance's address for other instances: {error:#}"
                     );
                     has_failed = true;
                 }

@@ -127,7 +127,7 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
                     idle.push(connection);
                     link.responds.store(true, Ordering::Relaxed);
                     if retry_at.take().is_some() {
-                        tracing::info!(address = link.endpoint.address, "the writer responds again");
+                        tracing::info!(address = link.endpoint.address, "the writer is responding again");
                     }
                 }
                 Err(error) => {
@@ -136,8 +136,9 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
                     if retry_at.replace(Instant::now() + RETRY).is_none() {
                         tracing::warn!(
                             address = link.endpoint.address,
-                            "a writer is passed over, and this instance commits its requests itself: {error:#}. \
-                             It may have ended or restarted. If not, check its STOCK_ADVERTISE"
+                            "skipping the writer, so this instance will commit its own requests: \
+                             {error:#}. The writer may have stopped or restarted; if not, check \
+                             its STOCK_ADVERTISE"
                         );
                     }
                 }
@@ -224,7 +225,10 @@ async fn exchange(connection: &mut Connection, parcels: &[Parcel]) -> anyhow::Re
     counter!("stock_forwarded_total", "direction" => "sent").increment(jobs.len() as u64);
     let response = connection.exchange(serde_json::to_vec(&jobs)?).await?;
     let replies: Vec<Reply> = serde_json::from_slice(&response)?;
-    ensure!(replies.len() == jobs.len(), "a reply is missing");
+    ensure!(
+        replies.len() == jobs.len(),
+        "the writer returned the wrong number of replies"
+    );
     Ok(replies)
 }
 

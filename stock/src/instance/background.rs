@@ -90,7 +90,7 @@ async fn move_head(store: &Store) {
         match store.feed_head(&head).await {
             Ok(newer) => head = newer,
             Err(error) => {
-                tracing::debug!(error = %chain(&error), "cannot move the head of the change feed");
+                tracing::debug!(error = %chain(&error), "cannot advance the head of the change feed");
             }
         }
     }

@@ -121,7 +121,7 @@ impl Config {
         }
         if config.lacks_lock_nodes() {
             let reason =
-                "resident records need lock nodes, and those in the process are for SQLite only";
+                "resident records need lock nodes, and in-process nodes work only with SQLite";
             return Err(SettingsError::NotSet {
                 variable: "REDLOCK_NODES",
                 reason: reason.into(),

@@ -142,8 +142,9 @@ fn manager(
     let built = builder.restart_guard(guard).build();
     built.map_err(|error| match error {
         ConfigError::HiddenRestarts { node } => {
-            let reason =
-                format!("restarts of `{node}` go unnoticed; set REDLOCK_RESTART_GUARD=off");
+            let reason = format!(
+                "restarts of lock node `{node}` cannot be detected; set REDLOCK_RESTART_GUARD=off"
+            );
             SettingsError::new("REDLOCK_NODES", mask_urls(&urls.join(",")), reason)
         }
         error => SettingsError::of_nodes(&urls, error),
@@ -156,8 +157,9 @@ fn warn_of_short_guard(guard: RestartGuard, ttl: Duration) {
         && guard <= ttl
     {
         tracing::warn!(
-            "REDLOCK_RESTART_GUARD is {} s, and leases last {} s (STOCK_LOCK_TTL), so a lease can get a second holder \
-             after a restart of lock nodes; set REDLOCK_RESTART_GUARD=max-ttl",
+            "REDLOCK_RESTART_GUARD is {} s, but leases last {} s (STOCK_LOCK_TTL), so two \
+             instances could hold the same lease after lock nodes restart; set \
+             REDLOCK_RESTART_GUARD=max-ttl",
             guard.as_secs(),
             ttl.as_secs()
         );

@@ -77,7 +77,8 @@ impl Uncached {
                 Err(error) => {
                     tracing::warn!(
                         error = %chain(&error),
-                        "some orders are still only in Redis"
+                        "some orders are still only in Redis, because they could not be written to \
+                         the database"
                     );
                     false
                 }

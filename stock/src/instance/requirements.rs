@@ -53,7 +53,7 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
 /// Tells programs without the shared cache that it is in use.
 pub(super) async fn note_shared_cache(store: &Store) {
     if let Err(error) = store.note_shared_cache().await {
-        tracing::debug!(error = %chain(&error), "cannot note that a shared cache is in use");
+        tracing::debug!(error = %chain(&error), "cannot record in the database that a shared cache is in use");
     }
 }
 
@@ -63,8 +63,9 @@ async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
     if matches!(store.has_shared_cache(CACHE_NOTE_LASTS).await, Ok(true)) {
         tracing::warn!(
             %database,
-            "other instances use a shared cache, and this program has none (REDIS_HOST): they can show the old stock for ten \
-             minutes after its changes. Set their REDIS_HOST, or run `stock cache clear` afterwards"
+            "other instances use a shared cache, but this program does not, so they may show \
+             outdated stock for ten minutes after it makes a change; set REDIS_HOST to their \
+             Redis, or run `stock cache clear` afterwards"
         );
     }
 }
@@ -76,7 +77,8 @@ async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::
     if agreed.is_some_and(|agreed| agreed != lock_nodes(&[])) {
         tracing::warn!(
             %database,
-            "other instances use lock nodes, and this one has none (REDLOCK_NODES): the stock stays correct, but hot records sell slower"
+            "other instances use lock nodes, but this instance has none (REDLOCK_NODES); the stock \
+             stays correct, but busy records sell more slowly"
         );
     }
     Ok(())
@@ -95,8 +97,9 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         return Ok(());
     }
     let reason = format!(
-        "the instances on {database} have agreed on other lock nodes, or on none. Use their list. To change \
-         the list, run `stock locks adopt` with the new REDLOCK_NODES, and restart the instances one after another"
+        "the instances on {database} have agreed on other lock nodes, or on none; use the same \
+         list as they do. To change the list, run `stock locks adopt` with the new REDLOCK_NODES, \
+         then restart the instances one at a time"
     );
     Err(match nodes {
         [] => SettingsError::NotSet {
@@ -117,7 +120,7 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
 async fn warn_of_forgetfulness(store: &Store, database: &DatabaseUrl) {
     match store.durability_warnings().await {
         Ok(settings) => settings.iter().for_each(|setting| {
-            tracing::warn!(%database, "COMMITS ARE NOT DURABLE, answered changes can be lost: {setting}");
+            tracing::warn!(%database, "COMMITS ARE NOT DURABLE, so acknowledged changes can be lost: {setting}");
         }),
         Err(error) => tracing::warn!(%database, error = %chain(&error), "cannot check whether commits are durable"),
     }

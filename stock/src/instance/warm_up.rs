@@ -16,7 +16,8 @@ pub(crate) async fn warm_up<E: std::error::Error + 'static>(
 ) {
     if !cache.connected(WARM_UP).await {
         return tracing::warn!(
-            "the cache is not warmed, because messages from other instances do not arrive"
+            "skipping the cache warm-up, because this instance is not receiving cache updates from \
+             Redis"
         );
     }
     match load.await {
@@ -27,7 +28,7 @@ pub(crate) async fn warm_up<E: std::error::Error + 'static>(
         }) => tracing::info!(redis, database, missing, "the cache is warm"),
         Err(error) => tracing::warn!(
             error = %chain(&error),
-            "the cache is not warmed"
+            "failed to warm the cache"
         ),
     }
 }

@@ -112,10 +112,13 @@ impl InventoryBuilder {
             ..self.config
         };
         if config.lacks_lock_nodes() {
-            return Err("the repository `resident` needs `locks` on a database server".into());
+            return Err(
+                "the `resident` repository needs lock nodes with MySQL or MariaDB; set `locks`"
+                    .into(),
+            );
         }
         if config.lacks_redis() {
-            return Err("the repository `resident` needs the Redis of `cache`".into());
+            return Err("the `resident` repository needs a Redis server; set `cache`".into());
         }
         if let Some(redis) = config.redis.as_ref().filter(|it| !is_bare_host(&it.host)) {
             let host = mask(&redis.host);

@@ -74,7 +74,7 @@ impl Inventory {
         let records: Vec<NewRecord> = records.into_iter().map(Into::into).collect();
         if !(1..=MAX_NEW_RECORDS).contains(&records.len()) {
             return Err(Error::invalid(format!(
-                "{} records in one request; expected 1 to {MAX_NEW_RECORDS}",
+                "the request has {} records; expected 1 to {MAX_NEW_RECORDS}",
                 records.len()
             )));
         }
@@ -237,7 +237,8 @@ fn distinct_rows(
         };
         if *rows.entry(key).or_insert(row) != row {
             let first = keys.iter().take_while(|other| **other != key).count() + 1;
-            let reason = format!("line {first} has the same record with another stock or product");
+            let reason =
+                format!("line {first} names the same record with a different stock or product");
             return Err(Error::invalid(reason).at(index));
         }
     }

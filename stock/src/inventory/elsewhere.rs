@@ -24,7 +24,7 @@ impl Inventory {
         }
         let listed = listed.join(", ");
         error.with_history(Some(format!(
-            "the article exists with `warehouse_id` {listed}"
+            "the item exists with `warehouse_id` {listed}"
         )))
     }
 }

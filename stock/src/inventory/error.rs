@@ -49,12 +49,13 @@ pub enum ErrorKind {
     /// The SKU or the variant is bound otherwise than requested. The fields have the binding that
     /// exists.
     #[error(
-        "the SKU `{sku}` belongs to variant {variant_id}: a SKU has one variant, and a variant has one SKU"
+        "the SKU `{sku}` belongs to variant {variant_id}; a SKU can name only one variant, and a \
+         variant can have only one SKU"
     )]
     AlreadyBound { sku: Sku, variant_id: Id },
     /// The record exists with another product, or was created with another stock.
     #[error(
-        "{} exists with product {} and {} units: operations change its stock",
+        "{} already exists with product {} and {} units; use an operation to change its stock",
         record.key, record.product_id, record.levels.stock()
     )]
     AlreadyExists { record: StockRecord },

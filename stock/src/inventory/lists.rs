@@ -157,8 +157,8 @@ impl Inventory {
             until: self.end_of_search(),
         };
         let Some(page) = self.store().search_by_prefix(&search, cursor, size).await? else {
-            let reason =
-                "the cursor belongs to another list, or its SKU was renamed: start without it";
+            let reason = "the cursor belongs to another list, or its SKU was renamed; \
+                          start again without a cursor";
             return Err(Error::invalid(reason));
         };
         self.read_stored(Awaited::Nothing, async { Ok(page) }).await

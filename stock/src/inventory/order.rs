@@ -16,7 +16,8 @@ use crate::repository::{BoxFuture, run_order};
 
 /// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second
 /// time.
-const CHANGED_CART: &str = "to change a cart, send all of it with a new id and with `replace`";
+const CHANGED_CART: &str =
+    "to change a cart, send the whole cart with a new request id and `replace`";
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
 ///

@@ -47,7 +47,7 @@ impl Inventory {
         let is_former = present.sku != *from;
         if is_former && owner.is_none() {
             return Err(Error::invalid(format!(
-                "`{from}` is a former SKU of variant {}; `from` must be its present SKU `{}`",
+                "`{from}` is a former SKU of variant {}; `from` must be the current SKU, `{}`",
                 present.variant_id, present.sku
             )));
         }

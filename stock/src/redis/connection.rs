@@ -89,8 +89,9 @@ impl Connection {
             Ok((other,)) if other != database => tracing::warn!(
                 database,
                 other,
-                "this Redis has the records of another database, and they get mixed up: give each database a REDIS_DB of \
-                 its own; if this database has moved from the other server, run `stock cache clear`"
+                "this Redis holds the records of another database, so records of the two will get \
+                 mixed up; give each database its own REDIS_DB, or run `stock cache clear` if this \
+                 database has moved from the other server"
             ),
             Ok(_) => {}
             Err(error) => {
@@ -107,15 +108,15 @@ async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
     let mode = facts.get("mode").map(redis::from_redis_value_ref::<String>);
     let why = match mode.transpose()?.as_deref() {
-        Some("cluster") => "it is a node of Redis Cluster; use a single server",
-        Some("sentinel") => "it is a Sentinel; use the address of the Redis server itself",
+        Some("cluster") => "the server is a Redis Cluster node; use a single server",
+        Some("sentinel") => "the server is a Sentinel; use the address of the Redis server itself",
         _ if is_sharded(commands).await? => {
-            "it is sharded, and rejects calls across hash slots; use a single server"
+            "the server is sharded and rejects calls across hash slots; use a single server"
         }
         _ => return Ok(()),
     };
     let kind = ErrorKind::InvalidClientConfig;
-    Err((kind, "this server is not supported", why.to_owned()).into())
+    Err((kind, "unsupported Redis server", why.to_owned()).into())
 }
 
 /// Whether the server rejects a script with keys of two hash slots. Some sharded databases allow
@@ -145,7 +146,12 @@ fn without_arguments(error: RedisError) -> RedisError {
         .detail()
         .and_then(|detail| detail.split_once(", with args"))
     {
-        Some((rejection, _)) => (error.kind(), "the login is refused", rejection.to_owned()).into(),
+        Some((rejection, _)) => (
+            error.kind(),
+            "Redis rejected the login",
+            rejection.to_owned(),
+        )
+            .into(),
         None => error,
     }
 }

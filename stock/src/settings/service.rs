@@ -27,12 +27,12 @@ pub(crate) struct ServiceSettings {
     pub(crate) base: Settings,
     #[command(flatten)]
     tokens: Tokens,
-    /// HOST:PORT that other instances use to forward requests to this one when it is the writer,
-    /// or off to disable forwarding in both directions [default: the bound address; for
+    /// HOST:PORT to which other instances forward requests while this instance is the writer. Set
+    /// it to off to neither send nor receive forwarded requests [default: the bound address; for
     /// 0.0.0.0 and ::, the local address that leads to the database, or else to a lock node]
     #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
     pub(crate) advertise: Option<Advertise>,
-    /// How long a lease lasts without renewal, 2 to 60 seconds. May differ between instances
+    /// How long a lease lasts without renewal, 2 to 60 seconds. Instances may use different values
     #[arg(long, env = "STOCK_LOCK_TTL", default_value = "10", value_parser = seconds(2..=60))]
     pub(crate) lock_ttl: Duration,
 }
@@ -89,8 +89,8 @@ impl ServiceSettings {
             let length = token.secret.reveal().len();
             if length < SHORTEST_TOKEN {
                 let reason = format!(
-                    "has a token of {length} characters; {SHORTEST_TOKEN} are needed, because other \
-                     machines can connect to STOCK_BIND"
+                    "has a token of {length} characters, but needs at least {SHORTEST_TOKEN}, \
+                     because other machines can connect to STOCK_BIND"
                 );
                 return Err(rejected(number, &reason));
             }
@@ -117,7 +117,11 @@ fn advertise(text: &str) -> Result<Advertise, String> {
     if text.rsplit_once(':').is_some_and(is_reachable) {
         return Ok(Advertise::At(text.to_owned()));
     }
-    Err("expected off, or HOST:PORT as other instances reach it, such as 10.0.0.7:8080, stock-1:8080 or [fd00::7]:8080".to_owned())
+    Err(
+        "expected off, or the HOST:PORT at which other instances can reach this one, such as \
+     10.0.0.7:8080, stock-1:8080 or [fd00::7]:8080"
+            .to_owned(),
+    )
 }
 
 #[cfg(test)]

@@ -239,7 +239,7 @@ fn binding_a_non_loopback_address_requires_a_long_enough_api_token() {
         .check_exposure()
         .unwrap_err()
         .to_string();
-    for part in ["STOCK_API_TOKEN", "15 characters", "16 are needed"] {
+    for part in ["STOCK_API_TOKEN", "15 characters", "needs at least 16"] {
         assert!(message.contains(part), "{message}");
     }
     assert!(!message.contains("fifteen"), "{message}");

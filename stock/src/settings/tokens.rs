@@ -19,8 +19,9 @@ const VARIABLE: &str = "STOCK_TOKENS";
 #[command(next_help_heading = "Settings (each is also a variable)")]
 #[non_exhaustive]
 pub struct Tokens {
-    /// Scoped tokens, as comma-separated SCOPE:TOKEN pairs. The scopes are read, order, monitor
-    /// and admin. Each token follows the rules for STOCK_API_TOKEN [default: none]
+    /// Tokens with a scope that limits their access, as SCOPE:TOKEN pairs separated by commas. The
+    /// scopes are read, order, monitor and admin. Each token follows the rules for STOCK_API_TOKEN
+    /// [default: none]
     #[arg(long, env = "STOCK_TOKENS", hide_env_values = true)]
     tokens: Option<Secret>,
 }
@@ -97,7 +98,7 @@ fn parse(entry: &str) -> Result<Token, String> {
     let (scope, secret) = entry
         .trim()
         .split_once(':')
-        .ok_or("is not SCOPE:TOKEN; commas separate the entries")?;
+        .ok_or("is not SCOPE:TOKEN; separate entries with commas")?;
     let scope = word(scope).map_err(|expected| format!("has an unknown scope; {expected}"))?;
     if secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err("needs a token of visible ASCII characters, without spaces".to_owned());

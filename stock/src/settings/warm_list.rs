@@ -17,8 +17,8 @@ use crate::domain::sku::{InvalidSku, Sku};
 /// The id of the flag `--cache-warm`.
 const FLAG: &str = "cache_warm";
 
-const HELP: &str = "Comma-separated records that `stock serve` caches at startup, each a SKU (all \
-    its warehouses) or VARIANT/WAREHOUSE ids. Requires REDIS_HOST";
+const HELP: &str = "Records that `stock serve` loads into the cache at startup, separated by commas. Give each as a \
+ SKU, which covers all its warehouses, or as VARIANT/WAREHOUSE ids. Requires REDIS_HOST";
 
 /// The records to load into the cache.
 #[derive(Debug, Clone, Default)]

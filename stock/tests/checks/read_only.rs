@@ -39,8 +39,8 @@ const OTHER_COMMANDS: [&str; 6] = ["serve", "health", "demo", "backup", "restore
 /// The log lines with which the background tasks give up.
 const FAILED_TASKS: [&str; 3] = [
     "expired holds cannot be unlocked",
-    "old log entries were not removed",
-    "cannot tell other instances the address",
+    "failed to delete old log entries",
+    "cannot register this instance's address",
 ];
 
 /// Gives each background task something to write: an expired hold, old log entries that the feed's

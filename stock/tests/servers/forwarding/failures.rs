@@ -35,7 +35,7 @@ async fn a_forwarded_request_with_a_lost_reply_is_applied_once_and_not_marked_re
     }
     let retry = deliver(deliveries).await.replayed();
     assert_eq!(retry["stock"], 100 + deliveries);
-    assert!(pair.sender.service.log().contains("passed over"));
+    assert!(pair.sender.service.log().contains("skipping the writer"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

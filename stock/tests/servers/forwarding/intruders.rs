@@ -178,7 +178,7 @@ async fn an_impostor_at_the_writers_address_gets_no_order_and_no_usable_credenti
         "{got}"
     );
     let said = sender.service.log();
-    assert_eq!(said.matches("passed over").count(), 1, "{said}");
+    assert_eq!(said.matches("skipping the writer").count(), 1, "{said}");
 
     let (_, credential) = got.split_once("Bearer ").unwrap();
     let thief = Client::new(writer.service.url()).with_token(credential.lines().next().unwrap());

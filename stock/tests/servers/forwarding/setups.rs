@@ -47,7 +47,7 @@ async fn an_instance_with_tls_sends_no_order_in_plain_text() {
     eventually(async || shop.writer().await.is_some()).await;
     eventually(async || {
         secure.change(1, "add", json!({"quantity": 1})).await.ok();
-        service.log().contains("it has no TLS")
+        service.log().contains("the writer has no TLS")
     })
     .await;
     assert_eq!(figure(&secure, SENT).await, 0.0);

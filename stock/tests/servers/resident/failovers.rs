@@ -81,5 +81,5 @@ async fn opening_resident_mode_on_a_sentinel_fails_and_the_error_names_sentinel(
     let config = ResidentConfig::new(format!("redis://{}", port.addr()));
     let opened = Resident::open(backend.leased.clone(), sim_locks(), config).await;
     let error = format!("{:?}", opened.unwrap_err());
-    assert!(error.contains("it is a Sentinel"), "{error}");
+    assert!(error.contains("the server is a Sentinel"), "{error}");
 }

@@ -247,7 +247,7 @@ async fn binding_a_public_address_requires_a_long_enough_api_token() {
     config.api_token = Some("short".to_owned().into());
     let refused = BoundListener::take(&config).await.unwrap_err().to_string();
     assert!(
-        refused.contains("5 characters, of which 16 are needed"),
+        refused.contains("5 characters, but needs at least 16"),
         "{refused}"
     );
     config.api_token = Some("long-enough-to-be-safe".to_owned().into());

@@ -28,7 +28,7 @@ use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
 
 /// A pass uses one in so many of the connections for writes, and at least one.
-const CONNECTION_SHARE: usize = 4;
+const WRITE_CONNECTION_DIVISOR: usize = 4;
 
 /// Unlocks expired holds through a repository.
 #[derive(Debug, Clone)]
@@ -74,8 +74,8 @@ impl HoldExpiry {
         let mut is_failing = false;
         loop {
             let (name, error) = match self.pass_under_lock().await {
-                Ok(Some(Pass { error: None, .. })) => ("done", None),
-                Ok(Some(Pass { error, .. })) => ("failed", error),
+                Ok(Some(PassProgress { error: None, .. })) => ("done", None),
+                Ok(Some(PassProgress { error, .. })) => ("failed", error),
                 Ok(None) => ("elsewhere", None),
                 Err(error) => ("failed", Some(error.into())),
             };
@@ -108,18 +108,18 @@ impl HoldExpiry {
         Ok(self.pass_under_lock().await?.map(|pass| pass.report))
     }
 
-    async fn pass_under_lock(&self) -> Result<Option<Pass>, StoreError> {
+    async fn pass_under_lock(&self) -> Result<Option<PassProgress>, StoreError> {
         let Some(lock) = self.repository.store().expiry_lock().await? else {
             return Ok(None);
         };
-        let pass = self.all_pages().await;
+        let pass = self.unlock_all_pages().await;
         lock.end().await;
         pass.map(Some)
     }
 
-    async fn all_pages(&self) -> Result<Pass, StoreError> {
+    async fn unlock_all_pages(&self) -> Result<PassProgress, StoreError> {
         let store = self.repository.store();
-        let mut pass = Pass::default();
+        let mut pass = PassProgress::default();
         let mut after = None;
         let mut holds: Vec<Hold> = Vec::new();
         loop {
@@ -141,25 +141,25 @@ impl HoldExpiry {
     }
 
     /// Unlocks these holds, with one transaction for the jobs of each record.
-    async fn unlock(&self, holds: Vec<Hold>, pass: &mut Pass) {
-        let mut jobs = jobs(holds);
-        for job in jobs.extract_if(.., |job| has_failed(&pass.failed_records, job)) {
-            count(&mut pass.report.failed, &job, "failed");
+    async fn unlock(&self, holds: Vec<Hold>, pass: &mut PassProgress) {
+        let mut jobs = expiry_jobs(holds);
+        for job in jobs.extract_if(.., |job| uses_failed_records(&pass.failed_records, job)) {
+            count_holds(&mut pass.report.failed, &job, "failed");
         }
-        let at_once = self.repository.store().write_connections() / CONNECTION_SHARE;
-        let mut transactions = stream::iter(by_record(jobs))
+        let at_once = self.repository.store().write_connections() / WRITE_CONNECTION_DIVISOR;
+        let mut transactions = stream::iter(group_by_record(jobs))
             .map(|jobs| async move { (self.repository.run_together(jobs.clone()).await, jobs) })
             .buffer_unordered(at_once.max(1));
-        while let Some((verdicts, jobs)) = transactions.next().await {
-            for (job, verdict) in jobs.iter().zip(verdicts) {
-                pass.add(job, verdict);
+        while let Some((results, jobs)) = transactions.next().await {
+            for (job, result) in jobs.iter().zip(results) {
+                pass.add(job, result);
             }
         }
     }
 }
 
 /// Makes a job for the holds of each order and time.
-fn jobs(mut holds: Vec<Hold>) -> Vec<Job> {
+fn expiry_jobs(mut holds: Vec<Hold>) -> Vec<Job> {
     holds.sort_by_cached_key(|hold| (hold.ends_at(), hold.order_id.clone(), hold.key));
     holds
         .chunk_by(|a, b| a.ends_at() == b.ends_at() && a.order_id == b.order_id)
@@ -170,7 +170,7 @@ fn jobs(mut holds: Vec<Hold>) -> Vec<Job> {
 }
 
 /// Splits jobs into transactions. A job goes with that one of its records which most jobs have.
-fn by_record(jobs: Vec<Job>) -> Vec<Vec<Job>> {
+fn group_by_record(jobs: Vec<Job>) -> Vec<Vec<Job>> {
     let mut uses = HashMap::<StockKey, usize>::new();
     for key in jobs.iter().flat_map(|job| &job.keys) {
         *uses.entry(*key).or_default() += 1;
@@ -184,13 +184,13 @@ fn by_record(jobs: Vec<Job>) -> Vec<Vec<Job>> {
 }
 
 /// Whether a job has failed that had the same records, or only one of them.
-fn has_failed(failed: &HashSet<Vec<StockKey>>, job: &Job) -> bool {
+fn uses_failed_records(failed: &HashSet<Vec<StockKey>>, job: &Job) -> bool {
     failed.contains(&job.keys) || job.keys.chunks(1).any(|key| failed.contains(key))
 }
 
 /// What a pass has done so far.
 #[derive(Debug, Default)]
-struct Pass {
+struct PassProgress {
     report: ExpiryReport,
     /// The records of each job that has failed.
     failed_records: HashSet<Vec<StockKey>>,
@@ -198,25 +198,25 @@ struct Pass {
     error: Option<RepositoryError>,
 }
 
-impl Pass {
+impl PassProgress {
     /// Counts the outcome of the holds of a job.
-    fn add(&mut self, job: &Job, verdict: JobResult) {
+    fn add(&mut self, job: &Job, result: JobResult) {
         let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
-        match verdict.map_err(JobError::into_error) {
-            Ok(answer) if !answer.replayed => count(&mut self.report.expired, job, "expired"),
+        match result.map_err(JobError::into_error) {
+            Ok(answer) if !answer.replayed => count_holds(&mut self.report.expired, job, "expired"),
             Err(error) if !changed.contains(&error.code()) => {
-                count(&mut self.report.failed, job, "failed");
+                count_holds(&mut self.report.failed, job, "failed");
                 if self.failed_records.insert(job.keys.clone()) {
                     tracing::debug!(error = %chain(&error), keys = ?job.keys, "cannot unlock expired holds");
                 }
                 self.error.get_or_insert(error);
             }
-            _ => count(&mut self.report.changed, job, "changed"),
+            _ => count_holds(&mut self.report.changed, job, "changed"),
         }
     }
 }
 
-fn count(total: &mut u64, job: &Job, outcome: &'static str) {
+fn count_holds(total: &mut u64, job: &Job, outcome: &'static str) {
     let holds = job.request.changes.len() as u64;
     *total += holds;
     counter!("stock_swept_holds_total", "outcome" => outcome).increment(holds);

@@ -107,7 +107,7 @@ impl Forwarding {
     /// The address of the writer, if that is another instance and it responds.
     pub(crate) fn other_writer(&self) -> Option<String> {
         match self.election.writer() {
-            Writer::Other(peer) if peer.responds() => Some(peer.address().to_owned()),
+            Writer::Other(peer) if peer.is_responding() => Some(peer.address().to_owned()),
             _ => None,
         }
     }

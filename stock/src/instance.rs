@@ -28,10 +28,10 @@ pub use self::local_node::LocalNode;
 pub use self::lock_nodes::{Locks, lock_nodes};
 pub use self::mode::Mode;
 
-use self::background::Jobs;
+use self::background::BackgroundJobs;
 pub(crate) use self::config::{Config, LockSource};
-use self::repository::Uncached;
-use self::requirements::prepare;
+use self::repository::UncachedRepository;
+use self::requirements::prepare_database;
 use self::router::Router;
 pub(crate) use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
@@ -47,7 +47,7 @@ pub struct Instance {
     store: Arc<Store>,
     repository: Arc<dyn StockRepository>,
     router: Arc<Router>,
-    uncached: Uncached,
+    uncached: UncachedRepository,
     cache: Option<Cached>,
     locks: Locks,
     background: Option<JoinHandle<()>>,
@@ -80,22 +80,22 @@ impl Instance {
         };
         let store = store::open_with(&config.database, access).await;
         let store = store.with_context(|| format!("{} cannot be opened", config.database))?;
-        let opened = Self::over(config, store.clone(), locks).await;
+        let opened = Self::from_store(config, store.clone(), locks).await;
         if opened.is_err() {
             store.close().await;
         }
         opened
     }
 
-    async fn over(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
+    async fn from_store(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
         // The store has no identity while two database hosts accept writes, because it then uses
         // neither. A long-running service can wait until only one does, so it postpones the startup
-        // checks in `prepare`. A one-off command runs them now, and fails at once.
+        // checks in `prepare_database`. A one-off command runs them now, and fails at once.
         let is_postponed = config.has_background_jobs && store.identity().is_none();
         if !is_postponed {
-            prepare(config, &store).await?;
+            prepare_database(config, &store).await?;
         }
-        let uncached = Uncached::open(config, &store, &locks).await?;
+        let uncached = UncachedRepository::open(config, &store, &locks).await?;
         let cache_settings = cache::Settings {
             redis: config.redis.clone(),
             database: store.identity(),
@@ -115,7 +115,7 @@ impl Instance {
             tokio::spawn(async move { warm_up(&cache, cache.warm(&keys)).await });
         }
         let background = config.has_background_jobs.then(|| {
-            let jobs = Jobs {
+            let jobs = BackgroundJobs {
                 config: config.clone(),
                 repository: repository.clone(),
                 cache: cache.clone(),
@@ -170,7 +170,7 @@ impl Instance {
     /// The resident repository, if this instance uses it.
     pub fn resident(&self) -> Option<&Resident> {
         match &self.uncached {
-            Uncached::Resident(resident) => Some(resident),
+            UncachedRepository::Resident(resident) => Some(resident),
             _ => None,
         }
     }
@@ -212,8 +212,8 @@ impl Instance {
         if let Some(cache) = &self.cache {
             // Wait at most a second for the cache, so that an unreachable Redis does not delay the
             // shutdown. The outdated records in Redis expire by themselves.
-            let patience = left().min(Duration::from_secs(1));
-            if !cache.flush(patience).await {
+            let flush_timeout = left().min(Duration::from_secs(1));
+            if !cache.flush(flush_timeout).await {
                 tracing::info!("some records were not written to the cache in Redis");
             }
         }

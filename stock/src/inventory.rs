@@ -65,14 +65,14 @@ pub struct Inventory {
     instance: Arc<Instance>,
     skus: Arc<SkuCache>,
     /// Set if the instance belongs to this inventory alone.
-    _owner: Option<Arc<Owner>>,
+    _stop_on_drop: Option<Arc<StopBackgroundOnDrop>>,
 }
 
 /// Stops the background tasks of an instance when the last clone of its inventory is dropped.
 #[derive(Debug)]
-struct Owner(Arc<Instance>);
+struct StopBackgroundOnDrop(Arc<Instance>);
 
-impl Drop for Owner {
+impl Drop for StopBackgroundOnDrop {
     fn drop(&mut self) {
         self.0.stop_background();
     }
@@ -122,7 +122,7 @@ impl From<Arc<Instance>> for Inventory {
         Self {
             instance,
             skus: Arc::new(SkuCache::new()),
-            _owner: None,
+            _stop_on_drop: None,
         }
     }
 }
@@ -131,7 +131,7 @@ impl From<Instance> for Inventory {
     fn from(instance: Instance) -> Self {
         let instance = Arc::new(instance);
         Self {
-            _owner: Some(Arc::new(Owner(instance.clone()))),
+            _stop_on_drop: Some(Arc::new(StopBackgroundOnDrop(instance.clone()))),
             ..instance.into()
         }
     }

@@ -34,7 +34,7 @@ pub(crate) async fn connect(
         reason = "ring lacks post-quantum key exchange, but builds quickly"
     )]
     let provider = Arc::new(ring::default_provider());
-    let pinned = Arc::new(Pinned {
+    let verifier = Arc::new(FingerprintVerifier {
         fingerprint: fingerprint.to_owned(),
         provider: provider.clone(),
     });
@@ -42,7 +42,7 @@ pub(crate) async fn connect(
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let config = config
         .dangerous()
-        .with_custom_certificate_verifier(pinned)
+        .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
     let name = ServerName::IpAddress(stream.peer_addr()?.ip().into());
     Ok(TlsConnector::from(Arc::new(config))
@@ -55,21 +55,21 @@ fn fingerprint_of(certificate: &CertificateDer<'_>) -> String {
 }
 
 #[derive(Debug)]
-struct Pinned {
+struct FingerprintVerifier {
     fingerprint: String,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for FingerprintVerifier {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        certificate: &CertificateDer<'_>,
         _: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if fingerprint_of(shown) == self.fingerprint {
+        if fingerprint_of(certificate) == self.fingerprint {
             return Ok(ServerCertVerified::assertion());
         }
         Err(Error::InvalidCertificate(

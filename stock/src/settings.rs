@@ -36,8 +36,11 @@ pub(crate) use self::warm_list::{WarmEntry, WarmList, accept_skus};
 pub use redlock::RestartGuard;
 use redlock::node::split_urls;
 
-use self::kinds::word;
-use self::values::{address, age, host, number, origin, record, restart_guard, seconds, switch};
+use self::kinds::parse_choice;
+use self::values::{
+    number_parser, parse_address, parse_age, parse_host, parse_origin, parse_restart_guard,
+    parse_stock_key, parse_switch, seconds_parser,
+};
 use crate::domain::operation::StockKey;
 use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::store::url::{ALLOWED, mask};
@@ -65,11 +68,11 @@ pub struct Settings {
     pub database_password: Option<Secret>,
     /// Maximum number of database connections, 2 to 1000. Half of them are used for changes.
     /// Ignored with SQLite
-    #[arg(long, env = "STOCK_DATABASE_CONNECTIONS", default_value = "32", value_parser = number(2..=1_000_u32))]
+    #[arg(long, env = "STOCK_DATABASE_CONNECTIONS", default_value = "32", value_parser = number_parser(2..=1_000_u32))]
     pub database_connections: u32,
     /// Whether `stock serve` and `stock import --apply` create and update the tables: on or off.
     /// Turn it off if the database user has no DDL rights, and run `stock migrate` separately
-    #[arg(long, env = "STOCK_MIGRATE", default_value = "on", value_parser = switch, action = ArgAction::Set)]
+    #[arg(long, env = "STOCK_MIGRATE", default_value = "on", value_parser = parse_switch, action = ArgAction::Set)]
     pub migrate: bool,
     /// Do not create or update the tables (same as STOCK_MIGRATE=off)
     #[arg(long, conflicts_with = "migrate")]
@@ -81,7 +84,7 @@ pub struct Settings {
     pub redlock_nodes: Option<Secret>,
     /// The restart guard, or how long a restarted lock node must wait before it votes: max-ttl,
     /// off, or 1 to 86400 seconds
-    #[arg(long, env = "REDLOCK_RESTART_GUARD", default_value = "max-ttl", value_parser = restart_guard)]
+    #[arg(long, env = "REDLOCK_RESTART_GUARD", default_value = "max-ttl", value_parser = parse_restart_guard)]
     pub redlock_restart_guard: RestartGuard,
     /// Host name of the Redis server that all instances share for the cache and resident records
     /// [default: none]
@@ -89,40 +92,40 @@ pub struct Settings {
     #[arg(long, env = "REDIS_HOST", hide_env_values = true)]
     pub redis_host: Option<Secret>,
     /// Port of the shared Redis, 1 to 65535
-    #[arg(long, env = "REDIS_PORT", default_value = "6379", value_parser = number(1..=65_535_u16))]
+    #[arg(long, env = "REDIS_PORT", default_value = "6379", value_parser = number_parser(1..=65_535_u16))]
     pub redis_port: u16,
     /// Password for the shared Redis
     #[arg(long, env = "REDIS_PASSWORD", hide_env_values = true)]
     pub redis_password: Option<Secret>,
     /// Database number in the shared Redis, 0 to 65535
-    #[arg(long, env = "REDIS_DB", default_value = "0", value_parser = number(0..=65_535_u16))]
+    #[arg(long, env = "REDIS_DB", default_value = "0", value_parser = number_parser(0..=65_535_u16))]
     pub redis_db: u16,
     /// Whether to use TLS for the shared Redis: on or off. For a private CA, set SSL_CERT_FILE
-    #[arg(long, env = "REDIS_TLS", default_value = "off", value_parser = switch, action = ArgAction::Set)]
+    #[arg(long, env = "REDIS_TLS", default_value = "off", value_parser = parse_switch, action = ArgAction::Set)]
     pub redis_tls: bool,
     /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders
     /// before they reach the database, so orders can be lost if Redis loses data
-    #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = word::<RepositoryKind>)]
+    #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = parse_choice::<RepositoryKind>)]
     pub repository: RepositoryKind,
     /// How far the database may lag behind Redis for resident records, 0 to 600 seconds. A lag
     /// speeds up short bursts, but if Redis loses data, the orders that have not reached the
     /// database are lost
-    #[arg(long, env = "STOCK_RESIDENT_LAG", default_value = "0", value_parser = seconds(0..=600))]
+    #[arg(long, env = "STOCK_RESIDENT_LAG", default_value = "0", value_parser = seconds_parser(0..=600))]
     pub resident_lag: Duration,
     /// Maximum number of records in this instance's cache, 0 to 100000000
-    #[arg(long, env = "STOCK_CACHE_CAPACITY", default_value = "100000", value_parser = number(0..=100_000_000_u64))]
+    #[arg(long, env = "STOCK_CACHE_CAPACITY", default_value = "100000", value_parser = number_parser(0..=100_000_000_u64))]
     pub cache_capacity: u64,
     /// Records that `stock serve` loads into the cache at startup, separated by commas. Give each
     /// as VARIANT/WAREHOUSE ids. Requires REDIS_HOST
-    #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = record)]
+    #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = parse_stock_key)]
     pub cache_warm: Vec<StockKey>,
     /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h) [default:
     /// never]. If a client retries a request after that time, it is applied again
-    #[arg(long, env = "STOCK_RETENTION", value_parser = age)]
+    #[arg(long, env = "STOCK_RETENTION", value_parser = parse_age)]
     pub retention: Option<Duration>,
     /// Address and port to listen on. Port 0 picks a free port. Non-loopback addresses require a
     /// token
-    #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = address)]
+    #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = parse_address)]
     pub bind: SocketAddr,
     /// Token with full access, which clients send as `Authorization: Bearer …`. It must consist of
     /// visible ASCII characters, and needs at least 16 if other machines can connect [default:
@@ -131,10 +134,10 @@ pub struct Settings {
     pub api_token: Option<Secret>,
     /// Host names that clients may use to reach the service, separated by commas [default: any if
     /// a token is set, else localhost and IP addresses]
-    #[arg(long, env = "STOCK_HOSTS", value_delimiter = ',', value_parser = host)]
+    #[arg(long, env = "STOCK_HOSTS", value_delimiter = ',', value_parser = parse_host)]
     pub hosts: Vec<String>,
     /// Origins of other websites that may call the service from a browser, separated by commas
-    #[arg(long, env = "STOCK_ORIGINS", value_delimiter = ',', value_parser = origin)]
+    #[arg(long, env = "STOCK_ORIGINS", value_delimiter = ',', value_parser = parse_origin)]
     pub origins: Vec<HeaderValue>,
     /// PEM file with the certificate chain for HTTPS [default: plain HTTP]
     #[arg(long, env = "STOCK_TLS_CERT")]
@@ -143,32 +146,32 @@ pub struct Settings {
     #[arg(long, env = "STOCK_TLS_KEY")]
     pub tls_key: Option<PathBuf>,
     /// Maximum request body size, 1024 to 67108864 bytes
-    #[arg(long, env = "STOCK_BODY_LIMIT", default_value = "1048576", value_parser = number(1_024..=1_usize << 26))]
+    #[arg(long, env = "STOCK_BODY_LIMIT", default_value = "1048576", value_parser = number_parser(1_024..=1_usize << 26))]
     pub body_limit: usize,
     /// Timeout for reading a request and for responding to it, 1 to 600 seconds
-    #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
+    #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds_parser(1..=600))]
     pub request_timeout: Duration,
     /// Maximum number of requests in flight, 1 to 1000000, counted separately for reads and for
     /// changes. Requests beyond the limit get a 503 response
-    #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
+    #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number_parser(1..=1_000_000_usize))]
     pub queue: usize,
     /// Maximum number of client connections, 1 to 1000000. On HTTP/2, each additional concurrent
     /// request counts as another connection. The service lowers this maximum if the hard limit on
     /// open files is too small
-    #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
+    #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number_parser(1..=1_000_000_usize))]
     pub clients: usize,
     /// How long a connection may stay idle, 1 to 3600 seconds. Set it higher than your load
     /// balancer's idle timeout
-    #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds(1..=3_600))]
+    #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds_parser(1..=3_600))]
     pub idle_timeout: Duration,
     /// How long to keep serving after SIGTERM while /readyz returns 503, 0 to 600 seconds
-    #[arg(long, env = "STOCK_DRAIN", default_value = "5", value_parser = seconds(0..=600))]
+    #[arg(long, env = "STOCK_DRAIN", default_value = "5", value_parser = seconds_parser(0..=600))]
     pub drain: Duration,
     /// How long a shutdown waits for requests in flight, 1 to 600 seconds
-    #[arg(long, env = "STOCK_SHUTDOWN_TIMEOUT", default_value = "20", value_parser = seconds(1..=600))]
+    #[arg(long, env = "STOCK_SHUTDOWN_TIMEOUT", default_value = "20", value_parser = seconds_parser(1..=600))]
     pub shutdown_timeout: Duration,
     /// Log format: text or json
-    #[arg(long, env = "STOCK_LOG_FORMAT", default_value = "text", value_parser = word::<LogFormat>)]
+    #[arg(long, env = "STOCK_LOG_FORMAT", default_value = "text", value_parser = parse_choice::<LogFormat>)]
     pub log_format: LogFormat,
     /// Log filter: off, error, warn, info, debug, trace, or comma-separated target=level pairs
     #[arg(long, env = "RUST_LOG")]
@@ -254,7 +257,7 @@ impl Settings {
 
     /// The files for HTTPS, if they are set.
     pub fn tls(&self) -> Result<Option<TlsFiles>, SettingsError> {
-        let alone = |variable, path: &PathBuf, other| {
+        let incomplete = |variable, path: &PathBuf, other| {
             SettingsError::new(
                 variable,
                 path.display(),
@@ -267,14 +270,14 @@ impl Settings {
                 certificates: certificates.clone(),
                 key: key.clone(),
             })),
-            (Some(path), None) => Err(alone("STOCK_TLS_CERT", path, "STOCK_TLS_KEY")),
-            (None, Some(path)) => Err(alone("STOCK_TLS_KEY", path, "STOCK_TLS_CERT")),
+            (Some(path), None) => Err(incomplete("STOCK_TLS_CERT", path, "STOCK_TLS_KEY")),
+            (None, Some(path)) => Err(incomplete("STOCK_TLS_KEY", path, "STOCK_TLS_CERT")),
         }
     }
 
     /// Checks that the service needs a long enough token if other machines can connect.
     pub fn check_exposure(&self) -> Result<(), SettingsError> {
-        let wrong = match self.api_token.as_ref().map(|token| token.reveal().len()) {
+        let problem = match self.api_token.as_ref().map(|token| token.reveal().len()) {
             _ if self.bind.ip().is_loopback() => return Ok(()),
             Some(SHORTEST_TOKEN..) => return Ok(()),
             Some(length) => {
@@ -283,7 +286,7 @@ impl Settings {
             None => "is not set, and neither is STOCK_TOKENS".to_owned(),
         };
         let reason = format!(
-            "other machines can connect, but STOCK_API_TOKEN {wrong}; to run without a token, use \
+            "other machines can connect, but STOCK_API_TOKEN {problem}; to run without a token, use \
              a loopback address"
         );
         Err(SettingsError::new("STOCK_BIND", self.bind, reason))

@@ -24,10 +24,10 @@ use crate::store::{Creation, Store};
 
 /// A record whose read took longer than this is not written to Redis. A newer version may have been
 /// cached and have expired during the read, and the old one must not take its place.
-pub(super) const SLOW_READ: Duration = Duration::from_secs(5);
+pub(super) const SLOW_READ_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// After this time, a transaction with an unknown outcome has ended.
-const DOUBT_ENDS: Duration = Duration::from_secs(30);
+const SECOND_INVALIDATION_DELAY: Duration = Duration::from_secs(30);
 
 /// A repository with a cache: a read of one record tries this process, then Redis, then the
 /// database.
@@ -88,7 +88,9 @@ impl Cached {
     ///
     /// Cancel-safe.
     pub async fn flush(&self, within: Duration) -> bool {
-        timeout(within, self.shared.pending.emptied()).await.is_ok()
+        timeout(within, self.shared.pending.wait_until_empty())
+            .await
+            .is_ok()
     }
 
     /// Waits until Redis responds and messages from other instances arrive. False if that takes
@@ -98,7 +100,10 @@ impl Cached {
     ///
     /// Cancel-safe.
     pub async fn connected(&self, within: Duration) -> bool {
-        self.shared.has_redis && timeout(within, self.shared.connected()).await.is_ok()
+        self.shared.has_redis
+            && timeout(within, self.shared.wait_until_connected())
+                .await
+                .is_ok()
     }
 
     /// Clears the caches of all instances, because the database may have lost changes.
@@ -107,17 +112,17 @@ impl Cached {
     }
 
     /// How often the cache was cleared.
-    pub(crate) fn clearings(&self) -> u64 {
-        self.shared.local.clearings()
+    pub(crate) fn clear_count(&self) -> u64 {
+        self.shared.local.clear_count()
     }
 
     /// Reads these records from Redis. A record is `None` if Redis lacks it, or if this instance
     /// knows a newer version.
-    pub(super) async fn ask_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
+    pub(super) async fn read_from_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
         let Some((generation, mut found)) = self.shared.redis.read(keys).await else {
             return vec![None; keys.len()];
         };
-        self.shared.adopt(generation);
+        self.shared.adopt_generation(generation);
         for record in &mut found {
             *record = record.filter(|record| !self.shared.is_outdated(record));
         }
@@ -125,9 +130,9 @@ impl Cached {
     }
 
     /// Caches a record in this process, and queues it for Redis.
-    fn keep(&self, record: StockRecord, stamp: ReadStamp) {
+    fn cache_record(&self, record: StockRecord, stamp: ReadStamp) {
         self.shared.local.put(record, stamp);
-        self.shared.send(record.key, Some(record));
+        self.shared.queue_write(record.key, Some(record));
     }
 
     async fn read_nearest(&self, key: StockKey) -> Result<Read, RepositoryError> {
@@ -139,10 +144,10 @@ impl Cached {
         }
         // Box the future, so that a cache hit does not have to copy the large state of a database
         // query.
-        Box::pin(self.read_beyond_process(key)).await
+        Box::pin(self.read_after_local_miss(key)).await
     }
 
-    async fn read_beyond_process(&self, key: StockKey) -> Result<Read, RepositoryError> {
+    async fn read_after_local_miss(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
             // Read the database again if the shared query returned an older version than this
@@ -154,7 +159,7 @@ impl Cached {
 
     async fn fetch(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let stamp = self.shared.local.stamp();
-        if let [Some(record)] = self.ask_redis(&[key]).await[..] {
+        if let [Some(record)] = self.read_from_redis(&[key]).await[..] {
             self.shared.local.put(record, stamp);
             return Ok(Read {
                 record,
@@ -166,11 +171,11 @@ impl Cached {
 
     async fn fetch_from_database(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let stamp = self.shared.local.stamp();
-        let asked = Instant::now();
+        let started = Instant::now();
         let record = self.inner.get(key).await?;
         self.shared.local.put(record, stamp);
-        if asked.elapsed() < SLOW_READ {
-            self.shared.send(key, Some(record));
+        if started.elapsed() < SLOW_READ_THRESHOLD {
+            self.shared.queue_write(key, Some(record));
         }
         Ok(Read {
             record,
@@ -179,27 +184,27 @@ impl Cached {
     }
 
     /// Runs a job, and caches what its verdict shows.
-    async fn run_and_keep(self, job: Job) -> JobResult {
+    async fn run_and_cache(self, job: Job) -> JobResult {
         let stamp = self.shared.local.stamp();
         let keys = job.keys.clone();
-        let verdict = self.inner.run(job).await;
-        self.learn(&verdict, keys, stamp).await;
-        verdict
+        let result = self.inner.run(job).await;
+        self.update_from_result(&result, keys, stamp).await;
+        result
     }
 
-    async fn run_together_and_keep(self, jobs: Vec<Job>) -> Vec<JobResult> {
+    async fn run_together_and_cache(self, jobs: Vec<Job>) -> Vec<JobResult> {
         let stamp = self.shared.local.stamp();
         let keys: Vec<_> = jobs.iter().map(|job| job.keys.clone()).collect();
-        let verdicts = self.inner.run_together(jobs).await;
-        for (verdict, keys) in verdicts.iter().zip(keys) {
-            self.learn(verdict, keys, stamp).await;
+        let results = self.inner.run_together(jobs).await;
+        for (result, keys) in results.iter().zip(keys) {
+            self.update_from_result(result, keys, stamp).await;
         }
-        verdicts
+        results
     }
 
     /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
-    async fn learn(&self, verdict: &JobResult, keys: Vec<StockKey>, stamp: ReadStamp) {
-        match verdict {
+    async fn update_from_result(&self, result: &JobResult, keys: Vec<StockKey>, stamp: ReadStamp) {
+        match result {
             // The request was a retry, so its response repeats the records of the first response,
             // which may be outdated by now. Do not cache them. Note only their versions, so that
             // later reads return nothing older.
@@ -210,7 +215,7 @@ impl Cached {
             }
             Ok(answer) => {
                 for record in &answer.records {
-                    self.committed(*record, stamp);
+                    self.cache_committed(*record, stamp);
                 }
             }
             Err(JobError::Rejected {
@@ -222,9 +227,9 @@ impl Cached {
             // sold. This happens with a `StockRepository` from another crate, whose rejections
             // never include records.
             Err(JobError::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
-                Box::pin(self.catch_up(keys)).await;
+                Box::pin(self.refresh(keys)).await;
             }
-            Err(JobError::Rejected { records, .. }) => self.keep_news(records, stamp),
+            Err(JobError::Rejected { records, .. }) => self.cache_if_changed(records, stamp),
             Err(JobError::Error(RepositoryError::OutcomeUnknown { .. })) => self.invalidate(keys),
             Err(_) => {}
         }
@@ -232,20 +237,20 @@ impl Cached {
 
     /// Notes that a caller was shown this version of a record. Later reads return no older one.
     pub(crate) fn note_version(&self, key: StockKey, version: u64) {
-        self.shared.local.raise(key, version);
+        self.shared.local.raise_min_version(key, version);
     }
 
     /// Notes that a caller was told that this record exists.
     ///
     /// Later reads start a new query, because a query in flight may predate the record and return
     /// "not found".
-    pub(crate) fn exists(&self, record: &StockRecord) {
+    pub(crate) fn note_exists(&self, record: &StockRecord) {
         // Skip a new record, whose version is 0, because no read can return an older version. Each
         // noted version takes a cache entry, so a large import would otherwise evict other records.
         if record.version > 0 {
             self.note_version(record.key, record.version);
         }
-        self.shared.single_flight.cut(record.key);
+        self.shared.single_flight.stop_sharing(record.key);
     }
 
     /// Caches the records that a rejection has seen, so that a read after "sold out" does not show
@@ -253,30 +258,30 @@ impl Cached {
     ///
     /// Records that the cache already has are skipped. So the buyers of a sold-out article cause no
     /// writes to Redis.
-    fn keep_news(&self, records: &[StockRecord], stamp: ReadStamp) {
+    fn cache_if_changed(&self, records: &[StockRecord], stamp: ReadStamp) {
         for record in records {
             if self.shared.local.get(record.key) != Some(*record) {
-                self.committed(*record, stamp);
+                self.cache_committed(*record, stamp);
             }
         }
     }
 
     /// Reads these records from the database and caches them, because the cache may be outdated.
-    pub(crate) async fn catch_up(&self, keys: Vec<StockKey>) {
+    pub(crate) async fn refresh(&self, keys: Vec<StockKey>) {
         let stamp = self.shared.local.stamp();
-        match timeout(SLOW_READ, self.inner.store().read_many(&keys)).await {
+        match timeout(SLOW_READ_THRESHOLD, self.inner.store().read_many(&keys)).await {
             Ok(Ok(rows)) => {
                 let rows = rows.iter().filter(|row| row.resident_epoch.is_none());
                 let records: Vec<_> = rows.map(|row| row.record).collect();
-                self.keep_news(&records, stamp);
+                self.cache_if_changed(&records, stamp);
             }
             _ => self.invalidate(keys),
         }
     }
 
-    fn committed(&self, record: StockRecord, stamp: ReadStamp) {
-        self.keep(record, stamp);
-        self.shared.single_flight.cut(record.key);
+    fn cache_committed(&self, record: StockRecord, stamp: ReadStamp) {
+        self.cache_record(record, stamp);
+        self.shared.single_flight.stop_sharing(record.key);
     }
 
     /// Drops records whose last change has an unknown outcome.
@@ -285,17 +290,17 @@ impl Cached {
     /// records are dropped a second time, when the transaction has certainly ended.
     fn invalidate(&self, keys: Vec<StockKey>) {
         let shared = self.shared.clone();
-        let drop_them = move || {
+        let drop_records = move || {
             for &key in &keys {
                 shared.local.forget(key);
-                shared.single_flight.cut(key);
-                shared.send(key, None);
+                shared.single_flight.stop_sharing(key);
+                shared.queue_write(key, None);
             }
         };
-        drop_them();
+        drop_records();
         tokio::spawn(async move {
-            tokio::time::sleep(DOUBT_ENDS).await;
-            drop_them();
+            tokio::time::sleep(SECOND_INVALIDATION_DELAY).await;
+            drop_records();
         });
     }
 }
@@ -311,11 +316,11 @@ impl StockRepository for Cached {
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
-        Box::pin(FinishOnDrop::new(self.clone().run_and_keep(job)))
+        Box::pin(FinishOnDrop::new(self.clone().run_and_cache(job)))
     }
 
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
-        Box::pin(FinishOnDrop::new(self.clone().run_together_and_keep(jobs)))
+        Box::pin(FinishOnDrop::new(self.clone().run_together_and_cache(jobs)))
     }
 
     fn create(
@@ -328,8 +333,8 @@ impl StockRepository for Cached {
             let stamp = self.shared.local.stamp();
             let creation = self.inner.create(product_id, key, stock).await?;
             match creation {
-                Creation::Created(record) => self.committed(record, stamp),
-                Creation::Existing(record) => self.exists(&record),
+                Creation::Created(record) => self.cache_committed(record, stamp),
+                Creation::Existing(record) => self.note_exists(&record),
             }
             Ok(creation)
         })

@@ -12,13 +12,13 @@ use crate::domain::record::StockRecord;
 
 /// The records in this process.
 #[derive(Debug)]
-pub(super) struct Local {
-    known: Mutex<Cache<StockKey, Known>>,
+pub(super) struct LocalLevel {
+    entries: Mutex<Cache<StockKey, Entry>>,
     /// How often messages from other instances began or ceased to arrive, or the cache was
     /// cleared. Records from before the last reset are not used.
-    resets: AtomicU64,
+    reset_count: AtomicU64,
     /// How often the cache was cleared. Then the known versions are invalid too.
-    clearings: AtomicU64,
+    clear_count: AtomicU64,
     /// Whether messages from other instances arrive.
     is_subscribed: AtomicBool,
     ttl: Duration,
@@ -28,34 +28,34 @@ pub(super) struct Local {
 
 /// What this instance knows of a record.
 #[derive(Debug, Clone, Copy)]
-struct Known {
+struct Entry {
     /// The largest version that this instance knows.
     min_version: u64,
     /// The record with that version.
     record: Option<StockRecord>,
-    resets: u64,
-    until: Instant,
+    reset_count: u64,
+    record_expires: Instant,
     /// When the minimum version expires too. It must expire, because a restored database may have
     /// only older versions.
-    expires: Instant,
+    version_expires: Instant,
 }
 
 /// Taken before a record is read. The record is kept only if the cache was not reset since.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReadStamp {
-    resets: u64,
-    clearings: u64,
+    reset_count: u64,
+    clear_count: u64,
     is_subscribed: bool,
 }
 
-impl Local {
+impl LocalLevel {
     pub(super) fn new(settings: &Settings) -> Self {
         Self {
-            known: Mutex::new(Cache::new(
+            entries: Mutex::new(Cache::new(
                 usize::try_from(settings.capacity).unwrap_or(usize::MAX),
             )),
-            resets: AtomicU64::new(0),
-            clearings: AtomicU64::new(0),
+            reset_count: AtomicU64::new(0),
+            clear_count: AtomicU64::new(0),
             is_subscribed: AtomicBool::new(false),
             ttl: settings.ttl,
             short_ttl: settings.blind,
@@ -66,47 +66,48 @@ impl Local {
     pub(super) fn stamp(&self) -> ReadStamp {
         // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new
         // `resets` then has the new values of the other fields too.
-        let resets = self.resets.load(Ordering::SeqCst);
+        let reset_count = self.reset_count.load(Ordering::SeqCst);
         ReadStamp {
-            resets,
-            clearings: self.clearings.load(Ordering::SeqCst),
+            reset_count,
+            clear_count: self.clear_count.load(Ordering::SeqCst),
             is_subscribed: self.is_subscribed(),
         }
     }
 
     /// Returns the record, if it is here and may be used.
     pub(super) fn get(&self, key: StockKey) -> Option<StockRecord> {
-        let known = self.known(key)?;
-        let is_good =
-            known.resets == self.resets.load(Ordering::SeqCst) && Instant::now() < known.until;
-        known.record.filter(|_| is_good)
+        let entry = self.entry(key)?;
+        let is_valid = entry.reset_count == self.reset_count.load(Ordering::SeqCst)
+            && Instant::now() < entry.record_expires;
+        entry.record.filter(|_| is_valid)
     }
 
     /// The largest version of the record that this instance knows, or 0.
     pub(super) fn min_version(&self, key: StockKey) -> u64 {
-        self.known(key).map_or(0, |known| known.min_version)
+        self.entry(key).map_or(0, |entry| entry.min_version)
     }
 
     /// Keeps a record, unless there is a newer version.
     pub(super) fn put(&self, record: StockRecord, stamp: ReadStamp) {
         let now = Instant::now();
-        let until = now
+        let record_expires = now
             + if stamp.is_subscribed {
                 self.ttl
             } else {
                 self.short_ttl
             };
-        let mut known = self.known.lock();
-        let min_version = unexpired(&known, record.key, now).map_or(0, |it| it.min_version);
-        if record.version >= min_version && stamp.clearings == self.clearings() {
-            let entry = Known {
+        let mut entries = self.entries.lock();
+        let min_version =
+            unexpired_entry(&entries, record.key, now).map_or(0, |entry| entry.min_version);
+        if record.version >= min_version && stamp.clear_count == self.clear_count() {
+            let entry = Entry {
                 min_version: record.version,
                 record: Some(record),
-                resets: stamp.resets,
-                until,
-                expires: now + self.ttl,
+                reset_count: stamp.reset_count,
+                record_expires,
+                version_expires: now + self.ttl,
             };
-            known.insert(record.key, entry);
+            entries.insert(record.key, entry);
         }
     }
 
@@ -114,37 +115,37 @@ impl Local {
     ///
     /// For example, another instance announces version 7 while a slow query here has read
     /// version 6. The minimum keeps version 6 out of the cache when the query returns.
-    pub(super) fn raise(&self, key: StockKey, version: u64) {
+    pub(super) fn raise_min_version(&self, key: StockKey, version: u64) {
         let now = Instant::now();
-        let mut known = self.known.lock();
-        if unexpired(&known, key, now).map_or(0, |it| it.min_version) < version {
-            let entry = Known {
+        let mut entries = self.entries.lock();
+        if unexpired_entry(&entries, key, now).map_or(0, |entry| entry.min_version) < version {
+            let entry = Entry {
                 min_version: version,
                 record: None,
-                resets: 0,
-                until: now,
-                expires: now + self.ttl,
+                reset_count: 0,
+                record_expires: now,
+                version_expires: now + self.ttl,
             };
-            known.insert(key, entry);
+            entries.insert(key, entry);
         }
     }
 
     /// Drops the record after a change with an unknown outcome. Its minimum version stays.
     pub(super) fn forget(&self, key: StockKey) {
-        if let Some(mut known) = self.known.lock().get_mut(&key) {
-            known.record = None;
+        if let Some(mut entry) = self.entries.lock().get_mut(&key) {
+            entry.record = None;
         }
     }
 
-    fn known(&self, key: StockKey) -> Option<Known> {
-        unexpired(&self.known.lock(), key, Instant::now())
+    fn entry(&self, key: StockKey) -> Option<Entry> {
+        unexpired_entry(&self.entries.lock(), key, Instant::now())
     }
 
     /// Starts or stops the use of messages from other instances. Changes may have been missed, so
     /// all records are dropped.
     pub(super) fn set_subscribed(&self, is_subscribed: bool) {
         if self.is_subscribed.swap(is_subscribed, Ordering::SeqCst) != is_subscribed {
-            self.resets.fetch_add(1, Ordering::SeqCst);
+            self.reset_count.fetch_add(1, Ordering::SeqCst);
         }
     }
 
@@ -152,20 +153,23 @@ impl Local {
         self.is_subscribed.load(Ordering::SeqCst)
     }
 
-    pub(super) fn clearings(&self) -> u64 {
-        self.clearings.load(Ordering::SeqCst)
+    pub(super) fn clear_count(&self) -> u64 {
+        self.clear_count.load(Ordering::SeqCst)
     }
 
     /// Drops all records and versions.
     pub(super) fn clear(&self) {
-        self.clearings.fetch_add(1, Ordering::SeqCst);
-        self.resets.fetch_add(1, Ordering::SeqCst);
-        self.known.lock().clear();
+        self.clear_count.fetch_add(1, Ordering::SeqCst);
+        self.reset_count.fetch_add(1, Ordering::SeqCst);
+        self.entries.lock().clear();
     }
 }
 
-fn unexpired(known: &Cache<StockKey, Known>, key: StockKey, now: Instant) -> Option<Known> {
-    known.get(&key).copied().filter(|known| now < known.expires)
+fn unexpired_entry(entries: &Cache<StockKey, Entry>, key: StockKey, now: Instant) -> Option<Entry> {
+    entries
+        .get(&key)
+        .copied()
+        .filter(|entry| now < entry.version_expires)
 }
 
 #[cfg(test)]
@@ -189,8 +193,8 @@ mod tests {
         }
     }
 
-    fn local() -> Local {
-        let local = Local::new(&Settings::default());
+    fn local() -> LocalLevel {
+        let local = LocalLevel::new(&Settings::default());
         local.set_subscribed(true);
         local
     }
@@ -210,7 +214,7 @@ mod tests {
         let local = local();
         let stamp = local.stamp();
         local.put(record(3), stamp);
-        local.raise(key(), 5);
+        local.raise_min_version(key(), 5);
         assert_eq!(local.get(key()), None);
         // Offer a record that was read before the hint about version 5 arrived. The cache must not
         // keep it.
@@ -218,7 +222,7 @@ mod tests {
         assert_eq!(local.get(key()), None);
         assert_eq!(local.min_version(key()), 5);
         local.put(record(5), local.stamp());
-        local.raise(key(), 5);
+        local.raise_min_version(key(), 5);
         assert_eq!(
             local.get(key()),
             Some(record(5)),
@@ -249,11 +253,11 @@ mod tests {
             blind: Duration::ZERO,
             ..Settings::default()
         };
-        let local = Local::new(&settings);
+        let local = LocalLevel::new(&settings);
         local.put(record(3), local.stamp());
         assert_eq!(local.get(key()), None);
         assert_eq!(local.min_version(key()), 3);
-        let local = Local::new(&Settings::default());
+        let local = LocalLevel::new(&Settings::default());
         local.put(record(3), local.stamp());
         assert_eq!(local.get(key()), Some(record(3)));
     }
@@ -277,11 +281,11 @@ mod tests {
 
     #[test]
     fn the_minimum_version_in_the_local_cache_expires_despite_constant_reads() {
-        let local = Local::new(&Settings {
+        let local = LocalLevel::new(&Settings {
             ttl: Duration::from_millis(200),
             ..Settings::default()
         });
-        local.raise(key(), 9);
+        local.raise_min_version(key(), 9);
         let began = Instant::now();
         while local.get(key()).is_none() {
             assert!(

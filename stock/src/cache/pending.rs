@@ -8,18 +8,18 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use super::redis::Write;
+use super::redis::PendingWrite;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 
 /// How many writes may wait. Further records are not written to Redis, which is cleared instead.
-const BOUND: usize = 100_000;
+const MAX_PENDING_WRITES: usize = 100_000;
 
 /// The writes that wait for Redis, one for each record.
 #[derive(Debug)]
 pub(super) struct PendingWrites {
     /// Receivers are woken only by the first write that arrives, and by the last one that leaves.
-    writes: watch::Sender<HashMap<StockKey, Write>>,
+    writes: watch::Sender<HashMap<StockKey, PendingWrite>>,
     ttl: Duration,
 }
 
@@ -34,9 +34,9 @@ impl PendingWrites {
     /// Adds a write, unless a newer one waits. False if too many wait.
     pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
         let mut has_room = true;
-        self.change(|writes| {
+        self.modify(|writes| {
             match (writes.get(&key).map(|before| before.record), record) {
-                (None, _) if writes.len() >= BOUND => has_room = false,
+                (None, _) if writes.len() >= MAX_PENDING_WRITES => has_room = false,
                 (Some(Some(before)), Some(now)) if before.version >= now.version => {}
                 (before, _) => {
                     // A write without a record removes the key from Redis, after a change that may
@@ -47,7 +47,7 @@ impl PendingWrites {
                     let expires = Instant::now() + self.ttl;
                     writes.insert(
                         key,
-                        Write {
+                        PendingWrite {
                             key,
                             record,
                             expires,
@@ -59,17 +59,17 @@ impl PendingWrites {
         has_room
     }
 
-    /// Waits for writes. Returns `most` of them at most.
-    pub(super) async fn some(&self, most: usize) -> Vec<Write> {
+    /// Waits for writes. Returns up to `limit` of them.
+    pub(super) async fn next_batch(&self, limit: usize) -> Vec<PendingWrite> {
         let mut writes = self.writes.subscribe();
         let writes = writes.wait_for(|writes| !writes.is_empty()).await;
-        let some = writes.map(|writes| writes.values().take(most).copied().collect());
-        some.unwrap_or_default()
+        let batch = writes.map(|writes| writes.values().take(limit).copied().collect());
+        batch.unwrap_or_default()
     }
 
     /// Removes writes that are done. One that was replaced since stays.
-    pub(super) fn done(&self, done: &[Write]) {
-        self.change(|writes| {
+    pub(super) fn remove_done(&self, done: &[PendingWrite]) {
+        self.modify(|writes| {
             for write in done {
                 if writes.get(&write.key) == Some(write) {
                     writes.remove(&write.key);
@@ -79,23 +79,23 @@ impl PendingWrites {
     }
 
     /// Whether a write waits that will replace this record in Redis.
-    pub(super) fn replaces(&self, record: &StockRecord) -> bool {
+    pub(super) fn will_replace(&self, record: &StockRecord) -> bool {
         let waiting = self.writes.borrow().get(&record.key).copied();
         waiting.is_some_and(|write| write.record.is_none_or(|new| new.version > record.version))
     }
 
     /// Waits until no write is left.
-    pub(super) async fn emptied(&self) {
+    pub(super) async fn wait_until_empty(&self) {
         let _ = self.writes.subscribe().wait_for(HashMap::is_empty).await;
     }
 
     /// Expires all waiting writes. Each then removes its record, unless Redis has a newer version.
-    pub(super) fn expire(&self) {
+    pub(super) fn expire_all(&self) {
         let now = Instant::now();
-        self.change(|writes| writes.values_mut().for_each(|write| write.expires = now));
+        self.modify(|writes| writes.values_mut().for_each(|write| write.expires = now));
     }
 
-    fn change(&self, change: impl FnOnce(&mut HashMap<StockKey, Write>)) {
+    fn modify(&self, change: impl FnOnce(&mut HashMap<StockKey, PendingWrite>)) {
         self.writes.send_if_modified(|writes| {
             let was_empty = writes.is_empty();
             change(writes);
@@ -114,7 +114,7 @@ mod tests {
         let pending = PendingWrites::new(Duration::from_secs(60));
         let key = StockKey::new(1, 0).unwrap();
         pending.add(key, None);
-        let under_way = pending.some(1).await;
+        let under_way = pending.next_batch(1).await;
         let record = StockRecord {
             id: 1,
             product_id: key.variant_id,
@@ -123,7 +123,7 @@ mod tests {
             version: 6,
         };
         pending.add(key, Some(record));
-        pending.done(&under_way);
+        pending.remove_done(&under_way);
         assert_eq!(
             pending.writes.borrow().get(&key).map(|write| write.record),
             Some(None)

@@ -12,28 +12,29 @@ use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::connection::{Connection, DATABASE, DATABASE_ADDRESS};
+use crate::redis::connection::{Connection, DATABASE_ADDRESS_KEY, DATABASE_IDENTITY_KEY};
 use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::redis_address::RedisAddress;
 
 /// The key of the number of cache clearings. It does not expire.
-const GENERATION: &str = "product_stock:generation";
+const GENERATION_KEY: &str = "product_stock:generation";
 
-static PUT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
-static HEARTBEAT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("heartbeat.lua")));
+static PUT_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
+static HEARTBEAT_SCRIPT: LazyLock<Script> =
+    LazyLock::new(|| Script::new(include_str!("heartbeat.lua")));
 
 /// The SCAN pattern for the cached records of all generations. It does not match resident records.
-const RECORDS: &str = "product_stock:[g0-9]*:[0-9]*";
+const RECORD_KEY_PATTERN: &str = "product_stock:[g0-9]*:[0-9]*";
 
 /// How many keys the server checks in one step.
-const STEP: u32 = 1_000;
+const KEYS_PER_SCAN: u32 = 1_000;
 
 /// How long the server may take for a step.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+const CLEAR_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A record for Redis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Write {
+pub(super) struct PendingWrite {
     pub(super) key: StockKey,
     /// `None` removes the record, because the outcome of its last change is unknown.
     pub(super) record: Option<StockRecord>,
@@ -46,10 +47,10 @@ pub(super) struct Write {
 #[derive(Debug)]
 pub(super) struct RedisLevel {
     /// The connection for reads. `None` while Redis does not respond.
-    link: RwLock<Option<MultiplexedConnection>>,
+    connection: RwLock<Option<MultiplexedConnection>>,
     /// The largest generation that this instance knows.
     generation: AtomicU64,
-    patience: Duration,
+    read_timeout: Duration,
     /// The channel for messages between instances.
     pub(super) channel: String,
 }
@@ -57,9 +58,9 @@ pub(super) struct RedisLevel {
 impl RedisLevel {
     pub(super) fn new(settings: &Settings) -> Self {
         Self {
-            link: RwLock::new(None),
+            connection: RwLock::new(None),
             generation: AtomicU64::new(0),
-            patience: settings.patience,
+            read_timeout: settings.patience,
             channel: channel(
                 settings
                     .redis
@@ -70,31 +71,31 @@ impl RedisLevel {
     }
 
     /// Sets or removes the connection for reads.
-    pub(super) fn set_link(&self, link: Option<MultiplexedConnection>) {
-        *self.link.write() = link;
+    pub(super) fn set_connection(&self, connection: Option<MultiplexedConnection>) {
+        *self.connection.write() = connection;
     }
 
     /// Remembers a generation. True if it is a new one.
-    pub(super) fn adopt(&self, generation: u64) -> bool {
+    pub(super) fn adopt_generation(&self, generation: u64) -> bool {
         self.generation.fetch_max(generation, Ordering::SeqCst) < generation
     }
 
     /// Reads the generation of Redis and these records. Returns `None` without a response in time.
     /// Then reads skip Redis until the next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
-        let mut link = self.link.read().clone()?;
+        let mut connection = self.connection.read().clone()?;
         let generation = self.generation.load(Ordering::SeqCst);
         let mut pipeline = redis::pipe();
-        pipeline.get(GENERATION);
+        pipeline.get(GENERATION_KEY);
         for &key in keys {
             pipeline
                 .cmd("HMGET")
-                .arg(name(generation, key))
+                .arg(record_key(generation, key))
                 .arg(&FIELDS);
         }
-        let responses = pipeline.query_async::<Vec<Value>>(&mut link);
-        let Ok(Ok(responses)) = tokio::time::timeout(self.patience, responses).await else {
-            self.set_link(None);
+        let responses = pipeline.query_async::<Vec<Value>>(&mut connection);
+        let Ok(Ok(responses)) = tokio::time::timeout(self.read_timeout, responses).await else {
+            self.set_connection(None);
             return None;
         };
         let (stored, records) = responses.split_first()?;
@@ -112,22 +113,24 @@ impl RedisLevel {
     /// those in Redis. `None` if Redis has another generation: then nothing was written.
     pub(super) async fn write(
         &self,
-        link: &mut MultiplexedConnection,
-        writes: &[Write],
+        connection: &mut MultiplexedConnection,
+        writes: &[PendingWrite],
     ) -> RedisResult<Option<u64>> {
         let generation = self.generation.load(Ordering::SeqCst);
         let now = Instant::now();
-        let mut call = PUT.key(GENERATION);
+        let mut call = PUT_SCRIPT.key(GENERATION_KEY);
         call.arg(generation).arg(&self.channel);
-        for &Write {
+        for &PendingWrite {
             key,
             record,
             expires,
         } in writes
         {
-            let hint = record.map_or(Hint::Doubtful(key), |it| Hint::Changed(key, it.version));
+            let hint = record.map_or(Hint::Doubtful(key), |record| {
+                Hint::Changed(key, record.version)
+            });
             let ttl = expires.saturating_duration_since(now).as_millis();
-            call.key(name(generation, key));
+            call.key(record_key(generation, key));
             call.arg(hint.to_string())
                 .arg(u64::try_from(ttl).unwrap_or(u64::MAX));
             match record {
@@ -135,30 +138,33 @@ impl RedisLevel {
                 None => call.arg(&[""; FIELDS.len()]),
             };
         }
-        let older: i64 = call.invoke_async(link).await?;
+        let older: i64 = call.invoke_async(connection).await?;
         Ok(u64::try_from(older).ok())
     }
 
     /// Begins a new generation, and tells all instances. The records of older ones expire.
-    pub(super) async fn next_generation(
+    pub(super) async fn start_next_generation(
         &self,
-        link: &mut MultiplexedConnection,
+        connection: &mut MultiplexedConnection,
     ) -> RedisResult<u64> {
-        let mut begin = redis::pipe();
-        begin.cmd("INCR").arg(GENERATION);
-        begin
+        let mut pipeline = redis::pipe();
+        pipeline.cmd("INCR").arg(GENERATION_KEY);
+        pipeline
             .publish(&self.channel, Hint::Cleared.to_string())
             .ignore();
-        let (generation,) = begin.query_async(link).await?;
+        let (generation,) = pipeline.query_async(connection).await?;
         Ok(generation)
     }
 
     /// Checks whether Redis can be used. Returns its generation.
-    pub(super) async fn heartbeat(&self, link: &mut MultiplexedConnection) -> RedisResult<u64> {
-        HEARTBEAT
-            .key(GENERATION)
+    pub(super) async fn heartbeat(
+        &self,
+        connection: &mut MultiplexedConnection,
+    ) -> RedisResult<u64> {
+        HEARTBEAT_SCRIPT
+            .key(GENERATION_KEY)
             .arg(self.generation.load(Ordering::SeqCst))
-            .invoke_async(link)
+            .invoke_async(connection)
             .await
     }
 }
@@ -172,39 +178,39 @@ impl RedisLevel {
 /// If the server does not respond or returns an error. Once the generation has risen, old records
 /// are not used any more, even if some are left.
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
-    let mut link = Connection::open(
+    let mut connection = Connection::open(
         &address.clone().into_connection_info()?,
-        RESPONSE_TIMEOUT,
+        CLEAR_RESPONSE_TIMEOUT,
         |_| (),
     )
     .await?
     .commands;
-    let mut begin = redis::pipe();
-    begin
+    let mut pipeline = redis::pipe();
+    pipeline
         .atomic()
         .cmd("INCR")
-        .arg(GENERATION)
-        .del(&[DATABASE, DATABASE_ADDRESS])
+        .arg(GENERATION_KEY)
+        .del(&[DATABASE_IDENTITY_KEY, DATABASE_ADDRESS_KEY])
         .ignore();
-    begin
+    pipeline
         .publish(channel(address.db.into()), Hint::Cleared.to_string())
         .ignore();
-    let (generation,): (u64,) = begin.query_async(&mut link).await?;
+    let (generation,): (u64,) = pipeline.query_async(&mut connection).await?;
     let current = format!("product_stock:g{generation}:");
     let (mut removed, mut cursor) = (0, 0);
     loop {
         let mut scan = redis::cmd("SCAN");
         scan.arg(cursor)
             .arg("MATCH")
-            .arg(RECORDS)
+            .arg(RECORD_KEY_PATTERN)
             .arg("COUNT")
-            .arg(STEP);
-        let (next, mut keys): (u64, Vec<String>) = scan.query_async(&mut link).await?;
+            .arg(KEYS_PER_SCAN);
+        let (next, mut keys): (u64, Vec<String>) = scan.query_async(&mut connection).await?;
         keys.retain(|key| !key.starts_with(&current));
         if !keys.is_empty() {
             removed += redis::cmd("UNLINK")
                 .arg(keys)
-                .query_async::<u64>(&mut link)
+                .query_async::<u64>(&mut connection)
                 .await?;
         }
         if next == 0 {
@@ -215,7 +221,7 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
 }
 
 /// The key of a record.
-fn name(generation: u64, key: StockKey) -> String {
+fn record_key(generation: u64, key: StockKey) -> String {
     let StockKey {
         variant_id,
         warehouse_id,
@@ -233,7 +239,7 @@ mod tests {
     #[test]
     fn redis_cache_keys_include_the_generation_only_after_the_first_clear() {
         let stock = StockKey::new(42, 7).unwrap();
-        assert_eq!(name(0, stock), "product_stock:42:7");
-        assert_eq!(name(3, stock), "product_stock:g3:42:7");
+        assert_eq!(record_key(0, stock), "product_stock:42:7");
+        assert_eq!(record_key(3, stock), "product_stock:g3:42:7");
     }
 }

@@ -24,10 +24,10 @@ use crate::redis_address::RedisAddress;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A session that lasts this long resets the count of connection failures.
-const RECOVERY: Duration = Duration::from_secs(10);
+const STABLE_SESSION_THRESHOLD: Duration = Duration::from_secs(10);
 
 /// How many records are written in one call.
-const BATCH: usize = 256;
+const MAX_WRITES_PER_CALL: usize = 256;
 
 /// Keeps the cache connected, for ever.
 ///
@@ -42,10 +42,10 @@ pub(super) async fn run(
     let info = address.into_connection_info()?;
     let mut failures = Failures::default();
     loop {
-        let began = Instant::now();
-        let Err(error) = session(&shared, &info, &settings).await;
+        let started = Instant::now();
+        let Err(error) = run_session(&shared, &info, &settings).await;
         shared.set_connection(None);
-        if began.elapsed() > RECOVERY {
+        if started.elapsed() > STABLE_SESSION_THRESHOLD {
             failures = Failures::default();
         }
         tokio::time::sleep(failures.add(&info, &error)).await;
@@ -53,76 +53,79 @@ pub(super) async fn run(
 }
 
 /// Connects, and works until something fails.
-async fn session(
+async fn run_session(
     shared: &Arc<Shared>,
     info: &ConnectionInfo,
     settings: &Settings,
 ) -> RedisResult<Infallible> {
     // Give the message handler a weak reference, so that the connection does not keep the cache
     // alive.
-    let hearing = Arc::downgrade(shared);
-    let hear = move |message: &str| {
-        if let Some(shared) = hearing.upgrade() {
-            shared.receive(message);
+    let weak = Arc::downgrade(shared);
+    let on_message = move |message: &str| {
+        if let Some(shared) = weak.upgrade() {
+            shared.handle_message(message);
         }
     };
-    let mut connection = Connection::open(info, RESPONSE_TIMEOUT, hear).await?;
+    let mut connection = Connection::open(info, RESPONSE_TIMEOUT, on_message).await?;
     if let Some(database) = &settings.database {
         connection.compare_database(database).await;
     }
     connection.commands.subscribe(&shared.redis.channel).await?;
     tokio::select! {
         () = connection.end.cancelled() => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
-        end = heartbeat(shared, settings.heartbeat, connection.commands.clone()) => end,
-        end = write(shared, connection.commands.clone()) => end,
+        end = send_heartbeats(shared, settings.heartbeat, connection.commands.clone()) => end,
+        end = write_pending(shared, connection.commands.clone()) => end,
     }
 }
 
 /// Repeatedly checks whether Redis can be used. Messages of other instances arrive on the same
 /// connection, so they arrive as long as the checks succeed.
-async fn heartbeat(
+async fn send_heartbeats(
     shared: &Shared,
     interval: Duration,
-    mut link: MultiplexedConnection,
+    mut connection: MultiplexedConnection,
 ) -> RedisResult<Infallible> {
     loop {
-        shared.adopt(shared.redis.heartbeat(&mut link).await?);
-        clear_after(&shared.setbacks, shared, &mut link).await?;
-        shared.set_connection(Some(link.clone()));
+        shared.adopt_generation(shared.redis.heartbeat(&mut connection).await?);
+        clear_caches_if_needed(&shared.data_losses, shared, &mut connection).await?;
+        shared.set_connection(Some(connection.clone()));
         tokio::time::sleep(interval).await;
     }
 }
 
 /// Writes committed records.
-async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
+async fn write_pending(
+    shared: &Shared,
+    mut connection: MultiplexedConnection,
+) -> RedisResult<Infallible> {
     let outcomes =
         |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
-        let writes = shared.pending.some(BATCH).await;
-        let Some(rejected) = shared.redis.write(&mut link, &writes).await? else {
-            shared.adopt(shared.redis.heartbeat(&mut link).await?);
+        let writes = shared.pending.next_batch(MAX_WRITES_PER_CALL).await;
+        let Some(rejected) = shared.redis.write(&mut connection, &writes).await? else {
+            shared.adopt_generation(shared.redis.heartbeat(&mut connection).await?);
             continue;
         };
         older.increment(rejected);
         written.increment((writes.len() as u64).saturating_sub(rejected));
         // If the write queue has overflowed, some changes never reached Redis. This instance does
         // not know which records they affected, so clear the caches of all instances.
-        clear_after(&shared.dropped, shared, &mut link).await?;
-        shared.pending.done(&writes);
+        clear_caches_if_needed(&shared.dropped_writes, shared, &mut connection).await?;
+        shared.pending.remove_done(&writes);
     }
 }
 
 /// Clears the caches of all instances if the counter `events` is above zero, and subtracts the
 /// handled events.
-async fn clear_after(
+async fn clear_caches_if_needed(
     events: &AtomicU64,
     shared: &Shared,
-    link: &mut MultiplexedConnection,
+    connection: &mut MultiplexedConnection,
 ) -> RedisResult<()> {
     let count = events.load(Ordering::SeqCst);
     if count > 0 {
-        shared.adopt(shared.redis.next_generation(link).await?);
+        shared.adopt_generation(shared.redis.start_next_generation(connection).await?);
         events.fetch_sub(count, Ordering::SeqCst);
     }
     Ok(())

@@ -3,14 +3,14 @@
 
 use std::time::Instant;
 
-use super::cached::{Cached, SLOW_READ};
+use super::cached::{Cached, SLOW_READ_THRESHOLD};
 use crate::domain::operation::StockKey;
 use crate::domain::record::{StockRecord, StockRow};
 use crate::repository::error::RepositoryError;
 use crate::repository::{Level, StockRepository as _};
 
 /// The records that were found beyond this process.
-pub(super) struct Fetched {
+pub(super) struct FetchedRecords {
     pub(super) from_redis: Vec<StockRecord>,
     pub(super) from_database: Vec<StockRow>,
 }
@@ -46,11 +46,14 @@ impl Cached {
 
     /// Reads these records from Redis or else from the database, and caches them. Resident records
     /// are not cached.
-    pub(super) async fn fetch_many(&self, keys: &[StockKey]) -> Result<Fetched, RepositoryError> {
+    pub(super) async fn fetch_many(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<FetchedRecords, RepositoryError> {
         let stamp = self.shared.local.stamp();
         let mut from_redis = Vec::new();
         let mut missing = Vec::new();
-        for (&key, record) in keys.iter().zip(self.ask_redis(keys).await) {
+        for (&key, record) in keys.iter().zip(self.read_from_redis(keys).await) {
             match record {
                 Some(record) => {
                     self.shared.local.put(record, stamp);
@@ -59,7 +62,7 @@ impl Cached {
                 None => missing.push(key),
             }
         }
-        Ok(Fetched {
+        Ok(FetchedRecords {
             from_redis,
             from_database: self.fetch_rows(&missing).await?,
         })
@@ -67,21 +70,21 @@ impl Cached {
 
     async fn fetch_rows(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, RepositoryError> {
         let stamp = self.shared.local.stamp();
-        let asked = Instant::now();
+        let started = Instant::now();
         let rows = self.store().read_together(keys).await?;
-        let is_recent = asked.elapsed() < SLOW_READ;
+        let is_recent = started.elapsed() < SLOW_READ_THRESHOLD;
         for row in &rows {
             if row.resident_epoch.is_some() {
-                self.exists(&row.record);
+                self.note_exists(&row.record);
                 continue;
             }
             self.shared.local.put(row.record, stamp);
             // Make later reads of this record start a new query instead of sharing one in flight.
             // That query may have begun before the record was created, and would return "not
             // found".
-            self.shared.single_flight.cut(row.record.key);
+            self.shared.single_flight.stop_sharing(row.record.key);
             if is_recent {
-                self.shared.send(row.record.key, Some(row.record));
+                self.shared.queue_write(row.record.key, Some(row.record));
             }
         }
         Ok(rows)

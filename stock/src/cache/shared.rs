@@ -7,7 +7,7 @@ use redis::aio::MultiplexedConnection;
 use tokio::sync::watch;
 
 use super::Settings;
-use super::local::Local;
+use super::local::LocalLevel;
 use super::pending::PendingWrites;
 use super::redis::RedisLevel;
 use super::single_flight::SingleFlight;
@@ -18,15 +18,15 @@ use crate::repository::Level;
 
 /// What the cache and its Redis task share.
 pub(super) struct Shared {
-    pub(super) local: Local,
+    pub(super) local: LocalLevel,
     pub(super) redis: RedisLevel,
     /// False if no Redis is configured.
     pub(super) has_redis: bool,
     pub(super) pending: PendingWrites,
     /// How many writes were dropped since the other instances were last told so.
-    pub(super) dropped: AtomicU64,
+    pub(super) dropped_writes: AtomicU64,
     /// How often the database may have lost changes since the other instances were last told so.
-    pub(super) setbacks: AtomicU64,
+    pub(super) data_losses: AtomicU64,
     pub(super) single_flight: SingleFlight,
     /// Reads by the level that has served them.
     pub(super) reads: [Counter; 3],
@@ -36,12 +36,12 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(settings: &Settings) -> Self {
         Self {
-            local: Local::new(settings),
+            local: LocalLevel::new(settings),
             redis: RedisLevel::new(settings),
             has_redis: settings.redis.is_some(),
             pending: PendingWrites::new(settings.ttl),
-            dropped: AtomicU64::new(0),
-            setbacks: AtomicU64::new(0),
+            dropped_writes: AtomicU64::new(0),
+            data_losses: AtomicU64::new(0),
             single_flight: SingleFlight::default(),
             reads: Level::ALL
                 .map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
@@ -51,38 +51,42 @@ impl Shared {
 
     /// Queues a write of the record to Redis, or its removal for `None`. If the queue is full, the
     /// write is dropped, and the Redis task later clears the caches of all instances.
-    pub(super) fn send(&self, key: StockKey, record: Option<StockRecord>) {
+    pub(super) fn queue_write(&self, key: StockKey, record: Option<StockRecord>) {
         if self.has_redis && !self.pending.add(key, record) {
             counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
-            self.dropped.fetch_add(1, Ordering::SeqCst);
+            self.dropped_writes.fetch_add(1, Ordering::SeqCst);
         }
     }
 
     /// Whether this instance knows a newer version of a record that Redis has returned.
     pub(super) fn is_outdated(&self, record: &StockRecord) -> bool {
-        record.version < self.local.min_version(record.key) || self.pending.replaces(record)
+        record.version < self.local.min_version(record.key) || self.pending.will_replace(record)
     }
 
     /// Sets or removes the connection for reads. Without a connection, no messages from other
     /// instances arrive.
     pub(super) fn set_connection(&self, commands: Option<MultiplexedConnection>) {
         let is_connected = commands.is_some();
-        self.redis.set_link(commands);
+        self.redis.set_connection(commands);
         self.local.set_subscribed(is_connected);
         self.is_connected.send_replace(is_connected);
         gauge!("stock_cache_connected").set(f64::from(u8::from(is_connected)));
     }
 
     /// Waits until messages from other instances arrive.
-    pub(super) async fn connected(&self) {
-        let _ = self.is_connected.subscribe().wait_for(|is| *is).await;
+    pub(super) async fn wait_until_connected(&self) {
+        let _ = self
+            .is_connected
+            .subscribe()
+            .wait_for(|connected| *connected)
+            .await;
     }
 
     /// Handles a message of another instance.
-    pub(super) fn receive(&self, message: &str) {
+    pub(super) fn handle_message(&self, message: &str) {
         counter!("stock_cache_invalidations_total").increment(1);
         match Hint::parse(message) {
-            Some(Hint::Changed(key, version)) => self.local.raise(key, version),
+            Some(Hint::Changed(key, version)) => self.local.raise_min_version(key, version),
             Some(Hint::Doubtful(key)) => self.local.forget(key),
             // Another instance has cleared the cache in Redis, so clear this in-process cache too.
             // Clearing also changes the generation number in Redis, which the next heartbeat
@@ -96,8 +100,8 @@ impl Shared {
     }
 
     /// Drops all records if Redis has a new generation.
-    pub(super) fn adopt(&self, generation: u64) {
-        if self.redis.adopt(generation) {
+    pub(super) fn adopt_generation(&self, generation: u64) {
+        if self.redis.adopt_generation(generation) {
             self.clear();
         }
     }
@@ -105,7 +109,7 @@ impl Shared {
     /// Drops all records now, and has all instances drop theirs with the next heartbeat.
     pub(super) fn clear_everywhere(&self) {
         self.clear();
-        self.setbacks.fetch_add(1, Ordering::SeqCst);
+        self.data_losses.fetch_add(1, Ordering::SeqCst);
     }
 
     fn clear(&self) {
@@ -114,7 +118,7 @@ impl Shared {
         // Mark the records that are queued for writing to Redis as expired, because they may
         // predate a restore of the database. The background task still sends them, so that other
         // instances learn that they have changed.
-        self.pending.expire();
+        self.pending.expire_all();
     }
 }
 

@@ -11,7 +11,7 @@ use crate::repository::Read;
 use crate::repository::error::RepositoryError;
 
 /// How long callers may join a read. After that, abandoned reads are forgotten.
-const JOINABLE: Duration = Duration::from_secs(10);
+const IN_FLIGHT_READ_TTL: Duration = Duration::from_secs(10);
 
 /// The reads that are under way, by record.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(super) struct SingleFlight(Cache<StockKey, Arc<OnceCell<Result<Read, Reposit
 
 impl Default for SingleFlight {
     fn default() -> Self {
-        Self(Cache::builder().time_to_live(JOINABLE).build())
+        Self(Cache::builder().time_to_live(IN_FLIGHT_READ_TTL).build())
     }
 }
 
@@ -34,7 +34,7 @@ impl SingleFlight {
     ) -> Result<Read, RepositoryError> {
         let read = async {
             let read = fetch.await;
-            self.cut(key);
+            self.stop_sharing(key);
             read
         };
         self.0
@@ -45,7 +45,7 @@ impl SingleFlight {
     }
 
     /// Later callers do not join a read that began before this call.
-    pub(super) fn cut(&self, key: StockKey) {
+    pub(super) fn stop_sharing(&self, key: StockKey) {
         // Check for the key before removing it. Every change calls this method, and a lookup is
         // cheaper than a needless removal.
         if self.0.contains_key(&key) {

@@ -33,8 +33,11 @@ impl Cached {
         let mut unknown = 0;
         for skus in list.skus.chunks(MAX_PAGE as usize) {
             let bindings = self.store().bindings_of_skus(skus).await?;
-            unknown += skus.iter().filter(|it| !bindings.contains_key(*it)).count();
-            let variant_ids = Vec::from_iter(bindings.values().map(|it| it.variant_id));
+            unknown += skus
+                .iter()
+                .filter(|sku| !bindings.contains_key(*sku))
+                .count();
+            let variant_ids = Vec::from_iter(bindings.values().map(|binding| binding.variant_id));
             keys.extend(self.keys_of_variants(&variant_ids).await?);
         }
         keys.sort_unstable();

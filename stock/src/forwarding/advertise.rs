@@ -10,7 +10,7 @@ use crate::instance::Config;
 use crate::store::DatabaseUrl;
 use crate::store::instances::Endpoint;
 
-const REDIS_PORT: u16 = 6379;
+const DEFAULT_REDIS_PORT: u16 = 6379;
 
 /// How this instance listens.
 #[derive(Debug, Clone)]
@@ -27,7 +27,7 @@ impl Advertised {
         let address = match &self.address {
             Some(address) => address.clone(),
             None if self.bound.ip().is_unspecified() => {
-                let ip = self.own_ip(config).await;
+                let ip = self.guess_own_ip(config).await;
                 let ip = ip.context(
                     "no local address has a route to the database or a lock node; set \
                      STOCK_ADVERTISE",
@@ -48,7 +48,7 @@ impl Advertised {
     /// A database behind a sidecar or a socket is reached over the loopback, although other
     /// instances may be on other machines. In that case, returns the local address from which a
     /// lock node is reached. If the lock nodes are local too, returns the loopback address.
-    async fn own_ip(&self, config: &Config) -> Option<IpAddr> {
+    async fn guess_own_ip(&self, config: &Config) -> Option<IpAddr> {
         let loopback = match self.bound {
             SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
             SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
@@ -64,7 +64,7 @@ impl Advertised {
         };
         let hosts = hosts
             .iter()
-            .map(|it| (it.get_host().to_owned(), it.get_port()));
+            .map(|host| (host.get_host().to_owned(), host.get_port()));
         let servers: Vec<_> = hosts
             .chain(
                 config
@@ -74,7 +74,7 @@ impl Advertised {
             )
             .collect();
         for (host, port) in servers {
-            match self.ip_towards(&host, port).await {
+            match self.local_ip_for_server(&host, port).await {
                 Some(ip) if !ip.to_canonical().is_loopback() => return Some(ip),
                 // Try the next server if this one is local, or if its name does not resolve, as may
                 // happen while it is down.
@@ -84,7 +84,7 @@ impl Advertised {
         fallback
     }
 
-    async fn ip_towards(&self, host: &str, port: u16) -> Option<IpAddr> {
+    async fn local_ip_for_server(&self, host: &str, port: u16) -> Option<IpAddr> {
         let host = host.trim_matches(['[', ']']);
         for server in lookup_host((host, port)).await.ok()? {
             let any: IpAddr = match server {
@@ -111,7 +111,10 @@ fn node_address(url: &str) -> Option<(String, u16)> {
     let (_, rest) = url.split_once("://")?;
     let hosts = rest.split(['/', '?']).next()?.rsplit('@').next()?;
     let url = Url::parse(&format!("redis://{}", hosts.split(',').next()?)).ok()?;
-    Some((url.host_str()?.to_owned(), url.port().unwrap_or(REDIS_PORT)))
+    Some((
+        url.host_str()?.to_owned(),
+        url.port().unwrap_or(DEFAULT_REDIS_PORT),
+    ))
 }
 
 #[cfg(test)]

@@ -12,20 +12,20 @@ use std::time::{Duration, Instant};
 use crate::domain::operation::StockKey;
 
 /// All counts are halved after this time.
-const HALF_LIFE: Duration = Duration::from_secs(1);
+const COUNT_HALF_LIFE: Duration = Duration::from_secs(1);
 
 /// The count from which a record is busy. An order, its payment and a retry stay below it.
-const BUSY: u32 = 4;
+const BUSY_THRESHOLD: u32 = 4;
 
 /// Mixed baskets are common if one request in so many has both a busy record and a quiet one.
-const COMMON: u32 = 10;
+const MIXED_SHARE_DIVISOR: u32 = 10;
 
 /// The counts of recent requests.
 #[derive(Debug)]
 pub(super) struct BusyRecords {
     counts: HashMap<StockKey, u32>,
     requests: u32,
-    mixed_baskets: u32,
+    mixed_requests: u32,
     halved_at: Instant,
 }
 
@@ -34,23 +34,23 @@ impl BusyRecords {
         Self {
             counts: HashMap::new(),
             requests: 0,
-            mixed_baskets: 0,
+            mixed_requests: 0,
             halved_at: now,
         }
     }
 
     /// Counts a request for these records. Returns whether the request should run at the writer.
-    pub(super) fn count(&mut self, keys: &[StockKey], now: Instant) -> bool {
+    pub(super) fn note_request(&mut self, keys: &[StockKey], now: Instant) -> bool {
         self.decay(now);
         let mut busy = 0;
         for key in keys {
             let count = self.counts.entry(*key).or_default();
             *count += 1;
-            busy += usize::from(*count >= BUSY);
+            busy += usize::from(*count >= BUSY_THRESHOLD);
         }
         self.requests += 1;
-        self.mixed_baskets += u32::from(0 < busy && busy < keys.len());
-        busy > 0 || self.mixed_baskets >= BUSY.max(self.requests / COMMON)
+        self.mixed_requests += u32::from(0 < busy && busy < keys.len());
+        busy > 0 || self.mixed_requests >= BUSY_THRESHOLD.max(self.requests / MIXED_SHARE_DIVISOR)
     }
 
     /// The busy records, the busiest first.
@@ -59,7 +59,7 @@ impl BusyRecords {
         let mut busy: Vec<_> = self
             .counts
             .iter()
-            .filter(|(_, count)| **count >= BUSY)
+            .filter(|(_, count)| **count >= BUSY_THRESHOLD)
             .collect();
         busy.sort_unstable_by_key(|(key, count)| (std::cmp::Reverse(**count), **key));
         busy.into_iter().map(|(key, _)| *key).collect()
@@ -67,16 +67,16 @@ impl BusyRecords {
 
     fn decay(&mut self, now: Instant) {
         let elapsed = now.saturating_duration_since(self.halved_at);
-        if elapsed < HALF_LIFE {
+        if elapsed < COUNT_HALF_LIFE {
             return;
         }
         let halvings =
-            u32::try_from(elapsed.as_millis() / HALF_LIFE.as_millis()).unwrap_or(u32::MAX);
+            u32::try_from(elapsed.as_millis() / COUNT_HALF_LIFE.as_millis()).unwrap_or(u32::MAX);
         let halve = |count: &mut u32| *count = count.checked_shr(halvings).unwrap_or(0);
         self.counts.values_mut().for_each(halve);
         self.counts.retain(|_, count| *count > 0);
         halve(&mut self.requests);
-        halve(&mut self.mixed_baskets);
+        halve(&mut self.mixed_requests);
         self.halved_at = now;
     }
 }
@@ -94,9 +94,9 @@ mod tests {
         let now = Instant::now();
         let mut records = BusyRecords::new(now);
         for cold in 1..1_000 {
-            assert!(!records.count(&keys([cold]), now));
+            assert!(!records.note_request(&keys([cold]), now));
         }
-        let baskets = (1_000..1_010).map(|cold| records.count(&keys([0, cold]), now));
+        let baskets = (1_000..1_010).map(|cold| records.note_request(&keys([0, cold]), now));
         let baskets = Vec::from_iter(baskets);
         assert!(!baskets[0] && baskets[9], "{baskets:?}");
         assert_eq!(records.list(now), keys([0]));
@@ -108,9 +108,9 @@ mod tests {
         for is_mixed in [false, true] {
             let mut records = BusyRecords::new(now);
             for quiet in 1..100 {
-                records.count(&keys([0, quiet])[..1 + usize::from(is_mixed)], now);
+                records.note_request(&keys([0, quiet])[..1 + usize::from(is_mixed)], now);
             }
-            assert_eq!(records.count(&keys([100]), now), is_mixed);
+            assert_eq!(records.note_request(&keys([100]), now), is_mixed);
         }
     }
 
@@ -119,7 +119,7 @@ mod tests {
         let start = Instant::now();
         let mut records = BusyRecords::new(start);
         for second in 0..100 {
-            assert!(!records.count(&keys([1, 2]), start + second * HALF_LIFE));
+            assert!(!records.note_request(&keys([1, 2]), start + second * COUNT_HALF_LIFE));
         }
     }
 
@@ -128,8 +128,8 @@ mod tests {
         let start = Instant::now();
         let mut records = BusyRecords::new(start);
         for _ in 0..10_000 {
-            records.count(&keys([1]), start);
+            records.note_request(&keys([1]), start);
         }
-        assert!(!records.count(&keys([1]), start + 60 * HALF_LIFE));
+        assert!(!records.note_request(&keys([1]), start + 60 * COUNT_HALF_LIFE));
     }
 }

@@ -39,23 +39,23 @@ impl Connection {
         stream.set_nodelay(true)?;
         let mut connection = match &endpoint.certificate {
             Some(fingerprint) => {
-                Self::over(pinned_tls::connect(stream, fingerprint).await?, address).await?
+                Self::handshake(pinned_tls::connect(stream, fingerprint).await?, address).await?
             }
-            None => Self::over(stream, address).await?,
+            None => Self::handshake(stream, address).await?,
         };
         let challenge = &hex::encode(rand::random::<[u8; 16]>());
         connection.credential = member.identity.sign(Assertion::Hello { writer, challenge });
         let proof = connection.post(HELLO, challenge.clone().into()).await?;
         let proof = String::from_utf8_lossy(&proof);
         ensure!(
-            Assertion::Here { challenge }.signer(&proof) == Some(writer),
+            Assertion::Proof { challenge }.signer(&proof) == Some(writer),
             "a different program is responding at the writer's address"
         );
         connection.credential = member.identity.sign(Assertion::Forward { writer });
         Ok(connection)
     }
 
-    async fn over(
+    async fn handshake(
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         address: &str,
     ) -> hyper::Result<Self> {

@@ -19,7 +19,7 @@ use redlock::{Guard, LockState, Redlock};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::identity::OWNER_PREFIX;
+use super::identity::LEASE_OWNER_PREFIX;
 use super::member::Member;
 use super::peer::Peer;
 use crate::domain::code::Code;
@@ -32,7 +32,7 @@ use crate::timing::{ELECTION_INTERVAL, RESIGNATION};
 
 /// After this time without a request for a busy record, an instance releases the lease or forgets
 /// its holder.
-const IDLE: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the number of the shop is used before it is read again. A restore can change it, and
 /// instances with different numbers elect two writers.
@@ -80,14 +80,14 @@ impl Election {
 
     /// Gives up the lease if the verdict of a local transaction shows that this instance cannot
     /// commit.
-    pub(super) fn note_verdict(&self, verdict: &JobResult) {
+    pub(super) fn resign_if_unable_to_commit(&self, result: &JobResult) {
         let cannot_commit = [
             Code::StoreUnavailable,
             Code::StoreReadOnly,
             Code::StoreFull,
             Code::OutcomeUnknown,
         ];
-        let Err(JobError::Error(error)) = verdict else {
+        let Err(JobError::Error(error)) = result else {
             return;
         };
         let is_denied = matches!(error, RepositoryError::Store(error) if error.is_denied());
@@ -112,22 +112,22 @@ impl Election {
         };
         loop {
             self.work.notified().await;
-            while self.take_part(&mut candidate).await {}
+            while self.run_election(&mut candidate).await {}
             *self.writer.write() = Writer::None;
         }
     }
 
     /// Finds the writer or becomes it, and waits until the next election is due. Returns whether
     /// there is still work.
-    async fn take_part(&self, candidate: &mut Candidate) -> bool {
-        let outcome = candidate.elect().await.unwrap_or_else(|error| {
+    async fn run_election(&self, candidate: &mut Candidate) -> bool {
+        let result = candidate.elect().await.unwrap_or_else(|error| {
             tracing::debug!(error = %chain(&error), "cannot elect a writer");
-            Outcome::Undecided
+            ElectionResult::Undecided
         });
-        match outcome {
-            Outcome::Won(lease) => self.serve(lease, candidate).await,
-            Outcome::Lost(peer) => *self.writer.write() = Writer::Other(peer),
-            Outcome::Undecided => *self.writer.write() = Writer::None,
+        match result {
+            ElectionResult::Won(lease) => self.act_as_writer(lease, candidate).await,
+            ElectionResult::Lost(peer) => *self.writer.write() = Writer::Other(peer),
+            ElectionResult::Undecided => *self.writer.write() = Writer::None,
         }
         // Pause for a random time, so that two instances that have split the vote do not collide
         // again.
@@ -137,7 +137,7 @@ impl Election {
 
     /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or
     /// until the shop has another number.
-    async fn serve(&self, lease: Guard, candidate: &mut Candidate) {
+    async fn act_as_writer(&self, lease: Guard, candidate: &mut Candidate) {
         let member = candidate.member.clone();
         // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation
         // between the two is missed.
@@ -148,7 +148,7 @@ impl Election {
             }
         };
         tracing::debug!("this instance is the writer");
-        let in_office = Counted::new(gauge!("stock_is_writer"));
+        let writer_gauge = Counted::new(gauge!("stock_is_writer"));
         *self.writer.write() = Writer::ThisInstance;
         let has_resigned = tokio::select! {
             () = resignation => !member.is_leaving(),
@@ -157,7 +157,7 @@ impl Election {
             () = candidate.until_shop_changes() => false,
         };
         *self.writer.write() = Writer::None;
-        drop(in_office);
+        drop(writer_gauge);
         drop(lease);
         if has_resigned {
             sleep(RESIGNATION).await;
@@ -165,11 +165,11 @@ impl Election {
     }
 
     async fn has_work(&self) -> bool {
-        timeout(IDLE, self.work.notified()).await.is_ok()
+        timeout(IDLE_TIMEOUT, self.work.notified()).await.is_ok()
     }
 }
 
-enum Outcome {
+enum ElectionResult {
     Won(Guard),
     Lost(Peer),
     /// The lock nodes have no quorum, the vote was split, or the holder is no instance of this
@@ -188,18 +188,18 @@ struct Candidate {
 }
 
 impl Candidate {
-    async fn elect(&mut self) -> Result<Outcome, StoreError> {
+    async fn elect(&mut self) -> Result<ElectionResult, StoreError> {
         let shop = self.shop_number().await?;
         let name = format!("lock:product_stock:writer:{shop}");
         // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
         match self.redlock.watch(&*name).changed().await {
-            LockState::Held { owner, .. } => self.follow(&owner, shop).await,
+            LockState::Held { owner, .. } => self.look_up_holder(&owner, shop).await,
             LockState::Free if !self.member.is_leaving() => {
                 let request = self.redlock.try_lock(name);
                 let lease = request.owner(&*self.member.identity.owner).await;
-                Ok(lease.map_or(Outcome::Undecided, Outcome::Won))
+                Ok(lease.map_or(ElectionResult::Undecided, ElectionResult::Won))
             }
-            _ => Ok(Outcome::Undecided),
+            _ => Ok(ElectionResult::Undecided),
         }
     }
 
@@ -214,7 +214,7 @@ impl Candidate {
             // The shop's number, a random id stored in the database, is new to this instance. The
             // database may have lost data, including the row with this instance's address. So write
             // that row again now.
-            self.member.renew_now();
+            self.member.register_again_now();
         }
         self.shop = Some((number, Instant::now()));
         Ok(number)
@@ -236,16 +236,20 @@ impl Candidate {
     }
 
     /// Looks up the lease's holder in the database, which has the address of each instance.
-    async fn follow(&mut self, owner: &str, shop: u64) -> Result<Outcome, StoreError> {
-        let name = owner.strip_prefix(OWNER_PREFIX).unwrap_or_default();
+    async fn look_up_holder(
+        &mut self,
+        owner: &str,
+        shop: u64,
+    ) -> Result<ElectionResult, StoreError> {
+        let name = owner.strip_prefix(LEASE_OWNER_PREFIX).unwrap_or_default();
         if name == self.member.identity.name() {
             // The lock nodes name this instance as the holder, but it no longer has the lease: some
             // nodes just still have the old key. Leave the election undecided, so that the instance
             // does not forward requests to itself.
-            return Ok(Outcome::Undecided);
+            return Ok(ElectionResult::Undecided);
         }
         if let Some(peer) = self.peer.as_ref().filter(|peer| peer.name() == name) {
-            return Ok(Outcome::Lost(peer.clone()));
+            return Ok(ElectionResult::Lost(peer.clone()));
         }
         let Some(endpoint) = self.member.store.find_instance(name).await? else {
             // The lease's holder is not registered in this database. So it uses another database
@@ -254,9 +258,9 @@ impl Candidate {
             // and with it a lease of its own.
             self.member.store.forget_shop_number(shop).await?;
             self.shop = None;
-            return Ok(Outcome::Undecided);
+            return Ok(ElectionResult::Undecided);
         };
         let peer = Peer::new(self.member.clone(), name, endpoint);
-        Ok(Outcome::Lost(self.peer.insert(peer).clone()))
+        Ok(ElectionResult::Lost(self.peer.insert(peer).clone()))
     }
 }

@@ -18,7 +18,7 @@ use crate::store::{Store, StoreError};
 
 /// The most attempts to raise the fence. An attempt can conflict with the commits of another Galera
 /// node.
-const ATTEMPTS: u32 = 5;
+const MAX_RAISE_ATTEMPTS: u32 = 5;
 
 /// What a sender knows of the fence in the database.
 #[derive(Debug, Default)]
@@ -37,12 +37,12 @@ impl Fence {
         self.value.load(Ordering::Relaxed)
     }
 
-    pub(super) fn correct(&self, value: u64) {
+    pub(super) fn set_value(&self, value: u64) {
         self.value.store(value, Ordering::Relaxed);
     }
 
     /// Notes that a request with this value may still take effect.
-    pub(super) fn doubt(&self, value: u64) {
+    pub(super) fn mark_in_doubt(&self, value: u64) {
         if !planted("forwarding-fence-skipped") {
             let mut in_doubt = self.in_doubt.lock();
             *in_doubt = in_doubt.max(Some(value));
@@ -51,13 +51,13 @@ impl Fence {
 
     /// Raises the fence in the database if a request is in doubt, so that the writer can no longer
     /// commit that request.
-    pub(super) async fn end_doubt(&self, store: &Store) -> Result<(), StoreError> {
+    pub(super) async fn raise_if_in_doubt(&self, store: &Store) -> Result<(), StoreError> {
         let Some(value) = *self.in_doubt.lock() else {
             return Ok(());
         };
         let mut attempts = 1;
         while let Err(error) = Box::pin(store.raise_fence_above(value)).await {
-            if attempts == ATTEMPTS || !matches!(error, StoreError::Conflict(_)) {
+            if attempts == MAX_RAISE_ATTEMPTS || !matches!(error, StoreError::Conflict(_)) {
                 return Err(error);
             }
             attempts += 1;

@@ -15,7 +15,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
 /// The prefix of the owner of the writer's lease. The name of the instance follows.
-pub(super) const OWNER_PREFIX: &str = "stock-writer/";
+pub(super) const LEASE_OWNER_PREFIX: &str = "stock-writer/";
 
 /// The key pair of this instance.
 pub(super) struct Identity {
@@ -30,7 +30,7 @@ pub(super) enum Assertion<'a> {
     /// The sender asks who responds at an address. Any program there may see this signature.
     Hello { writer: &'a str, challenge: &'a str },
     /// The writer proves its identity by signing the sender's challenge.
-    Here { challenge: &'a str },
+    Proof { challenge: &'a str },
     /// The sender forwards to this writer, which alone sees this signature.
     Forward { writer: &'a str },
 }
@@ -40,18 +40,18 @@ impl Identity {
     pub(super) fn new() -> Option<Self> {
         let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).ok()?;
         let keys = Ed25519KeyPair::from_pkcs8(document.as_ref()).ok()?;
-        let owner = format!("{OWNER_PREFIX}{}", hex::encode(keys.public_key())).into();
+        let owner = format!("{LEASE_OWNER_PREFIX}{}", hex::encode(keys.public_key())).into();
         Some(Self { keys, owner })
     }
 
     /// The public key, in hexadecimal digits.
     pub(super) fn name(&self) -> &str {
-        &self.owner[OWNER_PREFIX.len()..]
+        &self.owner[LEASE_OWNER_PREFIX.len()..]
     }
 
     /// Returns `NAME.SIGNATURE`.
     pub(super) fn sign(&self, assertion: Assertion<'_>) -> String {
-        let signature = self.keys.sign(assertion.text().as_bytes());
+        let signature = self.keys.sign(assertion.text_to_sign().as_bytes());
         format!("{}.{}", self.name(), hex::encode(signature))
     }
 }
@@ -63,14 +63,15 @@ impl Assertion<'_> {
         let (name, signature) = signed.split_once('.')?;
         let key = UnparsedPublicKey::new(&ED25519, hex::decode(name).ok()?);
         let signature = hex::decode(signature).ok()?;
-        key.verify(self.text().as_bytes(), &signature).ok()?;
+        key.verify(self.text_to_sign().as_bytes(), &signature)
+            .ok()?;
         Some(name)
     }
 
-    fn text(self) -> String {
+    fn text_to_sign(self) -> String {
         match self {
             Self::Hello { writer, challenge } => format!("hello {writer} {challenge}"),
-            Self::Here { challenge } => format!("here {challenge}"),
+            Self::Proof { challenge } => format!("here {challenge}"),
             Self::Forward { writer } => format!("forward {writer}"),
         }
     }
@@ -94,7 +95,7 @@ mod tests {
         let signed = sender.sign(forward);
         assert_eq!(forward.signer(&signed), Some(sender.name()));
         assert_eq!(Assertion::Forward { writer: "b" }.signer(&signed), None);
-        assert_eq!(Assertion::Here { challenge: "a" }.signer(&signed), None);
+        assert_eq!(Assertion::Proof { challenge: "a" }.signer(&signed), None);
         assert_eq!(
             forward.signer(&signed.replace(sender.name(), other.name())),
             None

@@ -12,10 +12,10 @@ use crate::instance::Config;
 use crate::store::Store;
 
 /// The pause between two renewals of this instance's row.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
+const REGISTRATION_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The pause after a registration has failed.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+const REGISTRATION_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Member {
@@ -54,7 +54,7 @@ impl Member {
     }
 
     /// Ends the pause before the next renewal of this instance's row.
-    pub(super) fn renew_now(&self) {
+    pub(super) fn register_again_now(&self) {
         self.renewal.notify_one();
     }
 
@@ -76,9 +76,9 @@ impl Member {
                 Err(_) => {}
             }
             let pause = if has_failed {
-                RETRY_INTERVAL
+                REGISTRATION_RETRY_DELAY
             } else {
-                RENEWAL_INTERVAL
+                REGISTRATION_INTERVAL
             };
             let _ = tokio::time::timeout(pause, self.renewal.notified()).await;
         }

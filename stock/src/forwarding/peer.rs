@@ -21,26 +21,26 @@ use crate::timing::WRITER_TIMEOUT;
 
 /// The pause before reconnecting to a writer after an error or a timeout. Meanwhile jobs run in
 /// this instance.
-const RETRY: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// How many messages may be in flight. Each has a connection of its own.
-const MAX_IN_FLIGHT: usize = 4;
+const MAX_MESSAGES_IN_FLIGHT: usize = 4;
 
 /// How long the second message in flight collects jobs. Each further one takes twice as long.
 ///
 /// Without these pauses, the first few jobs after a response would take all connections. The others
 /// would wait here, and miss the writer's next transaction.
-const COLLECTING: Duration = Duration::from_millis(2);
+const BASE_BATCHING_DELAY: Duration = Duration::from_millis(2);
 
 /// A message takes no further jobs once it has so many changes.
-const CHANGES_PER_MESSAGE: usize = 1_000;
+const MAX_CHANGES_PER_MESSAGE: usize = 1_000;
 
 /// The result of sending a job to the writer.
 #[derive(Debug)]
 pub(super) enum Delivery {
     Replied(Reply),
     /// The job was sent but got no response, so it may still take effect.
-    Silent,
+    NoReply,
     /// The job was not sent, because connecting to the writer or an earlier message has failed.
     Unsent,
 }
@@ -48,12 +48,12 @@ pub(super) enum Delivery {
 /// The handle of the task that talks to an instance. The task ends with the last clone.
 #[derive(Debug, Clone)]
 pub(super) struct Peer {
-    parcels: mpsc::UnboundedSender<Parcel>,
-    link: Arc<Link>,
+    queue: mpsc::UnboundedSender<QueuedJob>,
+    link: Arc<WriterLink>,
 }
 
 /// A job with its caller.
-struct Parcel {
+struct QueuedJob {
     job: WireJob,
     changes: usize,
     caller: oneshot::Sender<Delivery>,
@@ -61,28 +61,28 @@ struct Parcel {
 
 /// This instance's identity and the writer's address, which all connections to the writer share.
 #[derive(Debug)]
-struct Link {
+struct WriterLink {
     member: Arc<Member>,
     name: String,
     endpoint: Endpoint,
     /// Whether the latest message got its response.
-    responds: AtomicBool,
+    is_responding: AtomicBool,
 }
 
 /// The result of sending a message: the connection to reuse, or the error that suspends forwarding.
-type Sent = anyhow::Result<Connection>;
+type SendResult = anyhow::Result<Connection>;
 
 impl Peer {
     pub(super) fn new(member: Arc<Member>, name: &str, endpoint: Endpoint) -> Self {
-        let link = Arc::new(Link {
+        let link = Arc::new(WriterLink {
             member,
             name: name.to_owned(),
             endpoint,
-            responds: AtomicBool::new(false),
+            is_responding: AtomicBool::new(false),
         });
-        let (parcels, arrivals) = mpsc::unbounded_channel();
-        tokio::spawn(run(link.clone(), arrivals));
-        Self { parcels, link }
+        let (queue, arrivals) = mpsc::unbounded_channel();
+        tokio::spawn(send_queued_jobs(link.clone(), arrivals));
+        Self { queue, link }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -93,29 +93,29 @@ impl Peer {
         &self.link.endpoint.address
     }
 
-    pub(super) fn responds(&self) -> bool {
-        self.link.responds.load(Ordering::Relaxed)
+    pub(super) fn is_responding(&self) -> bool {
+        self.link.is_responding.load(Ordering::Relaxed)
     }
 
     /// Sends a job in the next message, and waits for the result. `changes` counts towards
-    /// `CHANGES_PER_MESSAGE`.
+    /// `MAX_CHANGES_PER_MESSAGE`.
     pub(super) async fn send(&self, job: WireJob, changes: usize) -> Delivery {
         let (caller, delivery) = oneshot::channel();
         // Ignore a failed send. The channel for the result then closes, which counts below as "the
         // other instance did not respond". That is the safe reading: a channel closes only if a
         // task has panicked, and the job may have been sent before the panic.
-        let _ = self.parcels.send(Parcel {
+        let _ = self.queue.send(QueuedJob {
             job,
             changes,
             caller,
         });
-        delivery.await.unwrap_or(Delivery::Silent)
+        delivery.await.unwrap_or(Delivery::NoReply)
     }
 }
 
-async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
+async fn send_queued_jobs(link: Arc<WriterLink>, mut arrivals: mpsc::UnboundedReceiver<QueuedJob>) {
     let mut idle = Vec::new();
-    let mut in_flight = JoinSet::<Sent>::new();
+    let mut in_flight = JoinSet::<SendResult>::new();
     // `retry_at` is the time of the next attempt to reconnect. It is set while forwarding is
     // suspended after a failure.
     let mut retry_at: Option<Instant> = None;
@@ -125,15 +125,15 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
             Some(Ok(sent)) = in_flight.join_next() => match sent {
                 Ok(connection) => {
                     idle.push(connection);
-                    link.responds.store(true, Ordering::Relaxed);
+                    link.is_responding.store(true, Ordering::Relaxed);
                     if retry_at.take().is_some() {
                         tracing::info!(address = link.endpoint.address, "the writer is responding again");
                     }
                 }
                 Err(error) => {
                     idle.clear();
-                    link.responds.store(false, Ordering::Relaxed);
-                    if retry_at.replace(Instant::now() + RETRY).is_none() {
+                    link.is_responding.store(false, Ordering::Relaxed);
+                    if retry_at.replace(Instant::now() + RECONNECT_DELAY).is_none() {
                         tracing::warn!(
                             address = link.endpoint.address,
                             "skipping the writer, so this instance will commit its own requests: \
@@ -143,21 +143,21 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
                     }
                 }
             },
-            first = arrivals.recv(), if in_flight.len() < MAX_IN_FLIGHT || retry_at.is_some() => {
+            first = arrivals.recv(), if in_flight.len() < MAX_MESSAGES_IN_FLIGHT || retry_at.is_some() => {
                 let Some(first) = first else {
                     // End the task when the channel closes. That cuts off no message, because each
                     // caller keeps the channel open while it waits.
                     return;
                 };
                 if retry_at.is_none() && !in_flight.is_empty() {
-                    tokio::time::sleep(COLLECTING * (1 << (in_flight.len() - 1))).await;
+                    tokio::time::sleep(BASE_BATCHING_DELAY * (1 << (in_flight.len() - 1))).await;
                 }
-                let parcels = waiting(first, &mut arrivals);
+                let batch = take_batch(first, &mut arrivals);
                 let Some(at) = retry_at else {
-                    in_flight.spawn(link.clone().deliver(idle.pop(), parcels));
+                    in_flight.spawn(link.clone().deliver(idle.pop(), batch));
                     continue;
                 };
-                give_back(parcels, || Delivery::Unsent);
+                notify_callers(batch, || Delivery::Unsent);
                 if in_flight.is_empty() && Instant::now() >= at {
                     in_flight.spawn(link.clone().deliver(None, Vec::new()));
                 }
@@ -167,50 +167,57 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
 }
 
 /// Takes the parcels for one message.
-fn waiting(first: Parcel, arrivals: &mut mpsc::UnboundedReceiver<Parcel>) -> Vec<Parcel> {
+fn take_batch(
+    first: QueuedJob,
+    arrivals: &mut mpsc::UnboundedReceiver<QueuedJob>,
+) -> Vec<QueuedJob> {
     let mut changes = first.changes;
-    let mut parcels = vec![first];
-    while changes < CHANGES_PER_MESSAGE
-        && let Ok(parcel) = arrivals.try_recv()
+    let mut batch = vec![first];
+    while changes < MAX_CHANGES_PER_MESSAGE
+        && let Ok(queued) = arrivals.try_recv()
     {
-        changes += parcel.changes;
-        parcels.push(parcel);
+        changes += queued.changes;
+        batch.push(queued);
     }
-    parcels
+    batch
 }
 
-fn give_back(parcels: Vec<Parcel>, delivery: fn() -> Delivery) {
-    for parcel in parcels {
-        let _ = parcel.caller.send(delivery());
+fn notify_callers(batch: Vec<QueuedJob>, delivery: fn() -> Delivery) {
+    for queued in batch {
+        let _ = queued.caller.send(delivery());
     }
 }
 
-impl Link {
+impl WriterLink {
     /// Sends one message, and tells each caller what has become of its job.
-    async fn deliver(self: Arc<Self>, idle: Option<Connection>, parcels: Vec<Parcel>) -> Sent {
-        let mut connection = match in_time(self.connect(idle)).await {
+    async fn deliver(
+        self: Arc<Self>,
+        idle: Option<Connection>,
+        batch: Vec<QueuedJob>,
+    ) -> SendResult {
+        let mut connection = match with_writer_timeout(self.connect(idle)).await {
             Ok(connection) => connection,
             Err(error) => {
-                give_back(parcels, || Delivery::Unsent);
+                notify_callers(batch, || Delivery::Unsent);
                 return Err(error);
             }
         };
-        match in_time(exchange(&mut connection, &parcels)).await {
+        match with_writer_timeout(exchange(&mut connection, &batch)).await {
             Ok(replies) => {
-                for (parcel, reply) in parcels.into_iter().zip(replies) {
-                    let _ = parcel.caller.send(Delivery::Replied(reply));
+                for (queued, reply) in batch.into_iter().zip(replies) {
+                    let _ = queued.caller.send(Delivery::Replied(reply));
                 }
                 Ok(connection)
             }
             Err(error) => {
-                give_back(parcels, || Delivery::Silent);
+                notify_callers(batch, || Delivery::NoReply);
                 Err(error)
             }
         }
     }
 
     /// Returns the idle connection if it is still open, and otherwise a new one.
-    async fn connect(&self, idle: Option<Connection>) -> Sent {
+    async fn connect(&self, idle: Option<Connection>) -> SendResult {
         if let Some(mut connection) = idle
             && connection.is_usable().await
         {
@@ -220,8 +227,8 @@ impl Link {
     }
 }
 
-async fn exchange(connection: &mut Connection, parcels: &[Parcel]) -> anyhow::Result<Vec<Reply>> {
-    let jobs: Vec<_> = parcels.iter().map(|parcel| &parcel.job).collect();
+async fn exchange(connection: &mut Connection, batch: &[QueuedJob]) -> anyhow::Result<Vec<Reply>> {
+    let jobs: Vec<_> = batch.iter().map(|queued| &queued.job).collect();
     counter!("stock_forwarded_total", "direction" => "sent").increment(jobs.len() as u64);
     let response = connection.exchange(serde_json::to_vec(&jobs)?).await?;
     let replies: Vec<Reply> = serde_json::from_slice(&response)?;
@@ -232,7 +239,9 @@ async fn exchange(connection: &mut Connection, parcels: &[Parcel]) -> anyhow::Re
     Ok(replies)
 }
 
-async fn in_time<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+async fn with_writer_timeout<T>(
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
     let done = timeout(WRITER_TIMEOUT, work).await.ok();
     done.context("no response within a second")?
 }

@@ -20,7 +20,7 @@ use crate::engine::{Forwarded, Job};
 use crate::repository::StockRepository;
 
 /// How long a checked credential is accepted without the database.
-const TRUSTED: Duration = Duration::from_secs(60);
+const VERIFIED_CREDENTIAL_TTL: Duration = Duration::from_secs(60);
 
 /// Takes forwarded requests.
 pub(crate) struct Receiver {
@@ -43,7 +43,9 @@ impl Receiver {
             member,
             election,
             local,
-            credentials: Cache::builder().time_to_live(TRUSTED).build(),
+            credentials: Cache::builder()
+                .time_to_live(VERIFIED_CREDENTIAL_TTL)
+                .build(),
             received: counter!("stock_forwarded_total", "direction" => "received"),
         }
     }
@@ -54,8 +56,8 @@ impl Receiver {
         let identity = &self.member.identity;
         let writer = identity.name();
         let hello = Assertion::Hello { writer, challenge };
-        let is_member = self.is_by_member(hello, credential).await;
-        is_member.then(|| identity.sign(Assertion::Here { challenge }))
+        let is_member = self.is_signed_by_member(hello, credential).await;
+        is_member.then(|| identity.sign(Assertion::Proof { challenge }))
     }
 
     /// Whether the caller with this credential may forward.
@@ -65,7 +67,7 @@ impl Receiver {
         }
         let writer = self.member.identity.name();
         let is_member = self
-            .is_by_member(Assertion::Forward { writer }, credential)
+            .is_signed_by_member(Assertion::Forward { writer }, credential)
             .await;
         if is_member {
             self.credentials.insert(credential.to_owned(), ());
@@ -73,7 +75,7 @@ impl Receiver {
         is_member
     }
 
-    async fn is_by_member(&self, assertion: Assertion<'_>, signed: &str) -> bool {
+    async fn is_signed_by_member(&self, assertion: Assertion<'_>, signed: &str) -> bool {
         let Some(name) = assertion.signer(signed) else {
             return false;
         };
@@ -94,17 +96,17 @@ impl Receiver {
     }
 
     async fn reply_to(&self, job: WireJob) -> Reply {
-        let Some(job) = parse(job) else {
+        let Some(job) = parse_job(job) else {
             return Reply::Returned;
         };
-        let verdict = self.local.run(job).await;
-        self.election.note_verdict(&verdict);
-        verdict.into()
+        let result = self.local.run(job).await;
+        self.election.resign_if_unable_to_commit(&result);
+        result.into()
     }
 }
 
 /// Converts a received job. Returns `None` if the job is invalid.
-fn parse(sent: WireJob) -> Option<Job> {
+fn parse_job(sent: WireJob) -> Option<Job> {
     let mut job = Job::new(sent.request.parse()?);
     job.forwarded = Some(Forwarded {
         fence: sent.fence,

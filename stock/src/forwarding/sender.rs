@@ -55,13 +55,13 @@ impl Sender {
         // still commit it. This job may be a retry of that request. So first raise the fence, a
         // counter in the database: a forwarded request commits only while the counter has the value
         // that the request carries.
-        self.fence.end_doubt(self.store()).await?;
-        if self.busy.lock().count(&job.keys, job.arrived) {
+        self.fence.raise_if_in_doubt(self.store()).await?;
+        if self.busy.lock().note_request(&job.keys, job.arrived) {
             self.election.note_work();
             if let Writer::Other(peer) = self.election.writer()
-                && let Some(verdict) = self.forward(&job, &peer).await
+                && let Some(result) = self.forward(&job, &peer).await
             {
-                return verdict;
+                return result;
             }
         }
         self.run_locally(job).await
@@ -80,37 +80,37 @@ impl Sender {
             request: WireRequest::of(&job.request),
         };
         job.waits.begin(Wait::Writer);
-        let verdict = match writer.send(forwarded, job.size()).await {
+        let result = match writer.send(forwarded, job.size()).await {
             Delivery::Unsent | Delivery::Replied(Reply::Returned) => return None,
             Delivery::Replied(Reply::OtherFence(value)) => {
-                self.fence.correct(value);
+                self.fence.set_value(value);
                 return None;
             }
-            Delivery::Replied(reply) => reply.verdict(&job.request),
-            Delivery::Silent => None,
+            Delivery::Replied(reply) => reply.into_result(&job.request),
+            Delivery::NoReply => None,
         };
-        if matches!(&verdict, Some(Ok(done)) if !done.replayed) {
+        if matches!(&result, Some(Ok(full)) if !full.replayed) {
             self.store().note_forwarded_commit();
         }
-        if verdict.is_some() {
-            return verdict;
+        if result.is_some() {
+            return result;
         }
-        self.fence.doubt(fence);
-        Some(Box::pin(self.settle(job)).await)
+        self.fence.mark_in_doubt(fence);
+        Some(Box::pin(self.resolve_in_doubt(job)).await)
     }
 
     /// Decides a job that the writer may have applied. Once the fence is raised, the log has the
     /// job or never will.
-    async fn settle(&self, job: &Job) -> JobResult {
+    async fn resolve_in_doubt(&self, job: &Job) -> JobResult {
         let request_id = job.request.request_id.clone();
-        let verdict = match self.fence.end_doubt(self.store()).await {
+        let result = match self.fence.raise_if_in_doubt(self.store()).await {
             Ok(()) => self.run_locally(job.clone()).await,
             Err(error) => Err(error.into()),
         };
-        let source = match verdict {
-            Ok(mut done) => {
-                done.replayed = done.replayed && !self.was_logged_since_arrival(job).await;
-                return Ok(done);
+        let source = match result {
+            Ok(mut full) => {
+                full.replayed = full.replayed && !self.was_logged_since_arrival(job).await;
+                return Ok(full);
             }
             Err(JobError::Error(RepositoryError::Store(source))) => source,
             Err(JobError::Error(RepositoryError::OutcomeUnknown { source, .. })) => source,
@@ -128,9 +128,9 @@ impl Sender {
     }
 
     async fn run_locally(&self, job: Job) -> JobResult {
-        let verdict = self.local.run(job).await;
-        self.election.note_verdict(&verdict);
-        verdict
+        let result = self.local.run(job).await;
+        self.election.resign_if_unable_to_commit(&result);
+        result
     }
 }
 

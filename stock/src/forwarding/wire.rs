@@ -34,7 +34,7 @@ pub(crate) const JOBS: &str = "/internal/v3/jobs";
 pub(crate) const MAX_MESSAGE: usize = 4 << 20;
 
 /// A variant and a warehouse.
-pub(super) type Key = [u64; 2];
+pub(super) type WireKey = [u64; 2];
 
 /// A forwarded request.
 #[derive(Debug, Serialize, Deserialize)]
@@ -52,19 +52,19 @@ pub(super) struct WireJob {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Done {
-        records: Vec<Record>,
+        records: Vec<WireRecord>,
         replayed: bool,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        lost: Vec<(Key, Option<u64>)>,
+        lost: Vec<(WireKey, Option<u64>)>,
     },
     Short {
-        key: Key,
+        key: WireKey,
         shortage: Shortage,
         line: Option<usize>,
-        records: Vec<Record>,
+        records: Vec<WireRecord>,
     },
     /// The request for a whole order must lock these rows too.
-    NeedsRows(Vec<Key>),
+    NeedsRows(Vec<WireKey>),
     /// The forwarding fence has this value. The sender has to run the request itself.
     OtherFence(u64),
     /// The sender has to run the request itself. So rare rejections and errors need no format here.
@@ -97,17 +97,17 @@ pub(super) enum Shortage {
 }
 
 /// A record's id, product id, key, units (available, locked, reserved), and version.
-pub(super) type Record = (u64, u64, Key, [u64; 3], u64);
+pub(super) type WireRecord = (u64, u64, WireKey, [u64; 3], u64);
 
 impl From<JobResult> for Reply {
-    fn from(verdict: JobResult) -> Self {
-        match verdict {
+    fn from(result: JobResult) -> Self {
+        match result {
             Ok(FullAnswer { answer, lost_lines }) => Self::Done {
                 lost: lost_lines
                     .iter()
-                    .map(|it| (of_key(it.key), it.quantity))
+                    .map(|line| (encode_key(line.key), line.quantity))
                     .collect(),
-                records: answer.records.iter().map(of_record).collect(),
+                records: answer.records.iter().map(encode_record).collect(),
                 replayed: answer.replayed,
             },
             Err(JobError::Rejected {
@@ -115,13 +115,13 @@ impl From<JobResult> for Reply {
                 line,
                 records,
             }) => Shortage::of(&reason).map_or(Self::Returned, |shortage| Self::Short {
-                key: of_key(key),
+                key: encode_key(key),
                 shortage,
                 line,
-                records: records.iter().map(of_record).collect(),
+                records: records.iter().map(encode_record).collect(),
             }),
             Err(JobError::NeedsRows { keys, .. }) => {
-                Self::NeedsRows(keys.into_iter().map(of_key).collect())
+                Self::NeedsRows(keys.into_iter().map(encode_key).collect())
             }
             Err(JobError::OtherFence(value)) => Self::OtherFence(value),
             Err(JobError::Error(error)) if error.code() == Code::OutcomeUnknown => Self::Unknown,
@@ -133,9 +133,13 @@ impl From<JobResult> for Reply {
 impl Reply {
     /// The verdict of this request. `None` if the writer has not decided it, or the reply is
     /// damaged.
-    pub(super) fn verdict(self, request: &Request) -> Option<JobResult> {
-        let parsed =
-            |records: Vec<Record>| records.into_iter().map(record).collect::<Option<Vec<_>>>();
+    pub(super) fn into_result(self, request: &Request) -> Option<JobResult> {
+        let parsed = |records: Vec<WireRecord>| {
+            records
+                .into_iter()
+                .map(decode_record)
+                .collect::<Option<Vec<_>>>()
+        };
         match self {
             Self::Done {
                 records,
@@ -147,7 +151,10 @@ impl Reply {
                     records: parsed(records)?,
                     replayed,
                 },
-                lost_lines: lost.into_iter().map(lost_line).collect::<Option<_>>()?,
+                lost_lines: lost
+                    .into_iter()
+                    .map(decode_lost_line)
+                    .collect::<Option<_>>()?,
             })),
             Self::Short {
                 key: short,
@@ -155,13 +162,13 @@ impl Reply {
                 line,
                 records,
             } => Some(Err(JobError::Rejected {
-                rejection: Rejection::refused(key(short)?, shortage.refusal()?),
+                rejection: Rejection::refused(decode_key(short)?, shortage.into_refusal()?),
                 line,
                 records: parsed(records)?,
             })),
             Self::NeedsRows(keys) => Some(Err(JobError::NeedsRows {
                 order_id: request.order.as_ref()?.order_id.clone(),
-                keys: keys.into_iter().map(key).collect::<Option<_>>()?,
+                keys: keys.into_iter().map(decode_key).collect::<Option<_>>()?,
             })),
             Self::OtherFence(_) | Self::Returned | Self::Unknown => None,
         }
@@ -201,7 +208,7 @@ impl Shortage {
         }
     }
 
-    fn refusal(self) -> Option<Refusal> {
+    fn into_refusal(self) -> Option<Refusal> {
         Some(match self {
             Self::Stock {
                 available,
@@ -234,39 +241,39 @@ impl Shortage {
     }
 }
 
-pub(super) fn of_key(key: StockKey) -> Key {
+pub(super) fn encode_key(key: StockKey) -> WireKey {
     [key.variant_id.get(), key.warehouse_id.get()]
 }
 
-pub(super) fn key([variant, warehouse]: Key) -> Option<StockKey> {
+pub(super) fn decode_key([variant, warehouse]: WireKey) -> Option<StockKey> {
     StockKey::new(variant, warehouse).ok()
 }
 
-fn lost_line((of, quantity): (Key, Option<u64>)) -> Option<LostLine> {
+fn decode_lost_line((key, quantity): (WireKey, Option<u64>)) -> Option<LostLine> {
     Some(LostLine {
-        key: key(of)?,
+        key: decode_key(key)?,
         quantity,
     })
 }
 
-fn of_record(record: &StockRecord) -> Record {
+fn encode_record(record: &StockRecord) -> WireRecord {
     let levels = record.levels;
     (
         record.id,
         record.product_id.get(),
-        of_key(record.key),
+        encode_key(record.key),
         [levels.available(), levels.locked(), levels.reserved()],
         record.version,
     )
 }
 
-fn record(
-    (id, product, of, [available, locked, reserved], version): Record,
+fn decode_record(
+    (id, product, key, [available, locked, reserved], version): WireRecord,
 ) -> Option<StockRecord> {
     Some(StockRecord {
         id,
         product_id: Id::new(product).ok()?,
-        key: key(of)?,
+        key: decode_key(key)?,
         levels: StockLevels::new(available, locked, reserved).ok()?,
         version,
     })

@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::config::Config;
-use super::requirements::{CACHE_NOTE_LASTS, note_shared_cache, prepare};
+use super::requirements::{SHARED_CACHE_NOTE_TTL, note_shared_cache, prepare_database};
 use crate::cache::Cached;
 use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
@@ -18,16 +18,16 @@ use crate::store::Store;
 use crate::store::feed::Head;
 
 /// The pause between two moves of the feed's head.
-const HEAD_PAUSE: Duration = Duration::from_secs(1);
+const FEED_HEAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The pause between two checks of whether a host was chosen.
-const HOST_PAUSE: Duration = Duration::from_millis(100);
+const DATABASE_HOST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The pause after a failed check of the database.
-const PREPARE_PAUSE: Duration = Duration::from_secs(5);
+const PREPARE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// What the jobs work on.
-pub(super) struct Jobs {
+pub(super) struct BackgroundJobs {
     pub(super) config: Config,
     pub(super) repository: Arc<dyn StockRepository>,
     pub(super) cache: Option<Cached>,
@@ -35,7 +35,7 @@ pub(super) struct Jobs {
     pub(super) is_prepared: bool,
 }
 
-impl Jobs {
+impl BackgroundJobs {
     /// Runs the jobs until the task is aborted.
     pub(super) fn start(self) -> JoinHandle<()> {
         let store = self.repository.store().clone();
@@ -43,29 +43,29 @@ impl Jobs {
         let expiry = HoldExpiry::new(self.repository.clone());
         tokio::spawn(async move {
             if !self.is_prepared {
-                self.prepare_later(&store).await;
+                self.prepare_once_host_is_chosen(&store).await;
             }
             tokio::join!(
                 expiry.run(),
                 retention::run(store.clone(), self.config.retention),
-                move_head(&store),
-                self.clear_cache_after(setbacks),
-                self.renew_cache_note(&store),
+                advance_feed_head(&store),
+                self.clear_cache_on_data_loss(setbacks),
+                self.renew_shared_cache_note(&store),
             );
         })
     }
 
-    async fn prepare_later(&self, store: &Store) {
+    async fn prepare_once_host_is_chosen(&self, store: &Store) {
         while store.identity().is_none() {
-            sleep(HOST_PAUSE).await;
+            sleep(DATABASE_HOST_POLL_INTERVAL).await;
         }
-        while let Err(error) = prepare(&self.config, store).await {
+        while let Err(error) = prepare_database(&self.config, store).await {
             tracing::error!("{error:#}");
-            sleep(PREPARE_PAUSE).await;
+            sleep(PREPARE_RETRY_DELAY).await;
         }
     }
 
-    async fn clear_cache_after(&self, mut setbacks: watch::Receiver<()>) {
+    async fn clear_cache_on_data_loss(&self, mut setbacks: watch::Receiver<()>) {
         while let Some(cache) = &self.cache
             && setbacks.changed().await.is_ok()
         {
@@ -73,9 +73,9 @@ impl Jobs {
         }
     }
 
-    async fn renew_cache_note(&self, store: &Store) {
+    async fn renew_shared_cache_note(&self, store: &Store) {
         while self.config.redis.is_some() {
-            sleep(CACHE_NOTE_LASTS / 3).await;
+            sleep(SHARED_CACHE_NOTE_TTL / 3).await;
             note_shared_cache(store).await;
         }
     }
@@ -83,10 +83,10 @@ impl Jobs {
 
 /// Keeps the stored head up to date. So the first consumer of the feed does not have to read a long
 /// log, and a loss of changes is noticed without consumers.
-async fn move_head(store: &Store) {
+async fn advance_feed_head(store: &Store) {
     let mut head = Head::default();
     while store.has_log_gaps() {
-        sleep(HEAD_PAUSE).await;
+        sleep(FEED_HEAD_INTERVAL).await;
         match store.feed_head(&head).await {
             Ok(newer) => head = newer,
             Err(error) => {

@@ -55,7 +55,7 @@ pub(crate) enum LockSource {
 impl LockSource {
     /// Lock nodes in this process are no use on a database server, which may have instances on
     /// other machines.
-    pub(crate) fn without_nodes(database: &DatabaseUrl, mode: Mode) -> Self {
+    pub(crate) fn default_for(database: &DatabaseUrl, mode: Mode) -> Self {
         match (database, mode) {
             (DatabaseUrl::MySql(_), Mode::Service) => Self::None,
             _ => Self::InProcess,
@@ -93,7 +93,7 @@ impl Config {
         let database = settings.database()?;
         let nodes = settings.nodes()?;
         let locks = if nodes.is_empty() {
-            LockSource::without_nodes(&database, mode)
+            LockSource::default_for(&database, mode)
         } else {
             LockSource::Servers(nodes.into_iter().map(Secret::from).collect())
         };
@@ -117,7 +117,7 @@ impl Config {
             only_reads: false,
         };
         if config.lacks_redis() {
-            return Err(no_redis());
+            return Err(missing_redis_error());
         }
         if config.lacks_lock_nodes() {
             let reason =
@@ -149,7 +149,7 @@ impl Config {
     }
 }
 
-pub(super) fn no_redis() -> SettingsError {
+pub(super) fn missing_redis_error() -> SettingsError {
     let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis".into();
     SettingsError::NotSet {
         variable: "REDIS_HOST",

@@ -10,31 +10,31 @@ use super::mode::Mode;
 pub struct LocalNode {
     node: SimNode,
     /// The connections to it, which the demo can break. `None` in a service.
-    ways: Option<Mutex<Vec<SimLink>>>,
+    links: Option<Mutex<Vec<SimLink>>>,
     /// The network of these connections, and of new ones.
     network: Mutex<SimNetwork>,
 }
 
 impl LocalNode {
     pub(super) fn new(number: usize, mode: Mode) -> Self {
-        let ways = (mode == Mode::Demo).then(Mutex::default);
+        let links = (mode == Mode::Demo).then(Mutex::default);
         Self {
             node: SimNode::new(format!("node-{number}")),
-            ways,
+            links,
             network: Mutex::new(SimNetwork::new()),
         }
     }
 
     /// Opens another connection to it.
-    pub(super) fn handle(&self) -> SimNode {
-        let Some(ways) = &self.ways else {
+    pub(super) fn connect(&self) -> SimNode {
+        let Some(links) = &self.links else {
             return self.node.clone();
         };
-        let mut ways = ways.lock();
+        let mut links = links.lock();
         let handle = self
             .node
-            .over(self.network.lock().clone(), ways.len() as u64);
-        ways.push(handle.link());
+            .over(self.network.lock().clone(), links.len() as u64);
+        links.push(handle.link());
         handle
     }
 
@@ -48,7 +48,7 @@ impl LocalNode {
         self.set_network(&SimNetwork::new());
         // Reset the connections, because a client would otherwise take seconds to notice that they
         // are broken.
-        self.ways().iter().for_each(SimLink::reset);
+        self.links().iter().for_each(SimLink::reset);
     }
 
     /// Stops the node.
@@ -60,7 +60,7 @@ impl LocalNode {
     pub fn restart(&self, keep_data: bool) {
         self.node.stop();
         self.node.start(keep_data);
-        self.ways().iter().for_each(SimLink::reset);
+        self.links().iter().for_each(SimLink::reset);
     }
 
     /// Whether it runs.
@@ -70,13 +70,15 @@ impl LocalNode {
 
     fn set_network(&self, network: &SimNetwork) {
         *self.network.lock() = network.clone();
-        self.ways().iter().for_each(|way| way.set(network.clone()));
+        self.links()
+            .iter()
+            .for_each(|link| link.set(network.clone()));
     }
 
-    fn ways(&self) -> Vec<SimLink> {
-        self.ways
+    fn links(&self) -> Vec<SimLink> {
+        self.links
             .as_ref()
-            .map(|ways| ways.lock().clone())
+            .map(|links| links.lock().clone())
             .unwrap_or_default()
     }
 }

@@ -13,11 +13,11 @@ use crate::settings::{LEASE, SettingsError};
 use crate::store::LockNodes;
 
 /// The number of in-process nodes, if no URLs are set.
-const LOCAL_NODES: usize = 5;
+const LOCAL_NODE_COUNT: usize = 5;
 
 /// The lease times in the demo. Restarted nodes vote again after about two seconds. With the usual
 /// ten seconds, only two nodes could fail in a sale.
-const DEMO_LEASE: LeaseTimes = LeaseTimes {
+const DEMO_LEASE_TIMES: LeaseTimes = LeaseTimes {
     ttl: Duration::from_secs(1),
     max_ttl: Duration::from_secs(1),
 };
@@ -58,25 +58,25 @@ impl Locks {
     /// Creates the lock manager, without connecting yet.
     pub(super) fn new(config: &Config) -> Result<Self, SettingsError> {
         if let LockSource::Caller(redlock) = &config.locks {
-            return Ok(Self::of_caller(redlock.clone()));
+            return Ok(Self::from_caller(redlock.clone()));
         }
         let mode = config.mode;
         let urls = config.node_urls();
         let local: Vec<_> = match urls.len() {
-            0 => (1..=LOCAL_NODES)
+            0 => (1..=LOCAL_NODE_COUNT)
                 .map(|number| LocalNode::new(number, mode))
                 .collect(),
             _ => Vec::new(),
         };
         let lease = if mode == Mode::Demo && !local.is_empty() {
-            DEMO_LEASE
+            DEMO_LEASE_TIMES
         } else {
             LeaseTimes::new(config.lock_ttl)
         };
-        warn_of_short_guard(config.restart_guard, lease.ttl);
-        let handles = local.iter().map(LocalNode::handle).collect();
+        warn_of_short_restart_guard(config.restart_guard, lease.ttl);
+        let handles = local.iter().map(LocalNode::connect).collect();
         Ok(Self {
-            redlock: manager(config, handles, lease)?,
+            redlock: build_manager(config, handles, lease)?,
             local,
             urls,
             lease,
@@ -90,13 +90,13 @@ impl Locks {
         &self,
         config: &Config,
     ) -> Result<(Redlock, Vec<redlock::SimLink>), SettingsError> {
-        let handles: Vec<_> = self.local.iter().map(LocalNode::handle).collect();
+        let handles: Vec<_> = self.local.iter().map(LocalNode::connect).collect();
         let links = handles.iter().map(SimNode::link).collect();
-        Ok((manager(config, handles, self.lease)?, links))
+        Ok((build_manager(config, handles, self.lease)?, links))
     }
 
     /// The lock manager of a program that uses this library.
-    fn of_caller(redlock: Redlock) -> Self {
+    fn from_caller(redlock: Redlock) -> Self {
         Self {
             redlock,
             local: Vec::new(),
@@ -107,11 +107,11 @@ impl Locks {
 
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own
     /// check.
-    pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
-        let builder = || self.lease.builder().node_timeout(patience);
+    pub(crate) fn probes(&self, node_timeout: Duration) -> Vec<Redlock> {
+        let builder = || self.lease.builder().node_timeout(node_timeout);
         let builder = || builder().restart_guard(RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
-        let local = self.local.iter().map(|node| builder().node(node.handle()));
+        let local = self.local.iter().map(|node| builder().node(node.connect()));
         // Ignore build errors. None can occur, because the instance's own lock manager was built
         // from the same URLs.
         named
@@ -122,7 +122,7 @@ impl Locks {
 }
 
 /// A lock manager on the configured servers, or on these in-process nodes.
-fn manager(
+fn build_manager(
     config: &Config,
     local: Vec<SimNode>,
     lease: LeaseTimes,
@@ -134,12 +134,12 @@ fn manager(
     }
     // A cluster hides its restarts, so the guard could never begin. The database keeps the stock
     // correct without it.
-    let are_clusters = !urls.is_empty() && urls.iter().all(|url| has_kind(url, "+cluster"));
-    let guard = match config.restart_guard {
+    let are_clusters = !urls.is_empty() && urls.iter().all(|url| scheme_ends_with(url, "+cluster"));
+    let restart_guard = match config.restart_guard {
         RestartGuard::MaxTtl if are_clusters => RestartGuard::Off,
-        guard => guard,
+        restart_guard => restart_guard,
     };
-    let built = builder.restart_guard(guard).build();
+    let built = builder.restart_guard(restart_guard).build();
     built.map_err(|error| match error {
         ConfigError::HiddenRestarts { node } => {
             let reason = format!(
@@ -152,24 +152,24 @@ fn manager(
 }
 
 /// Warns of a fixed restart guard that can end before a lease which the node has forgotten.
-fn warn_of_short_guard(guard: RestartGuard, ttl: Duration) {
-    if let RestartGuard::For(guard) = guard
-        && guard <= ttl
+fn warn_of_short_restart_guard(restart_guard: RestartGuard, ttl: Duration) {
+    if let RestartGuard::For(restart_guard) = restart_guard
+        && restart_guard <= ttl
     {
         tracing::warn!(
             "REDLOCK_RESTART_GUARD is {} s, but leases last {} s (STOCK_LOCK_TTL), so two \
              instances could hold the same lease after lock nodes restart; set \
              REDLOCK_RESTART_GUARD=max-ttl",
-            guard.as_secs(),
+            restart_guard.as_secs(),
             ttl.as_secs()
         );
     }
 }
 
 /// Whether the scheme of a URL ends like this.
-fn has_kind(url: &str, kind: &str) -> bool {
+fn scheme_ends_with(url: &str, suffix: &str) -> bool {
     let scheme = url.split("://").next().unwrap_or_default();
-    scheme.to_ascii_lowercase().ends_with(kind)
+    scheme.to_ascii_lowercase().ends_with(suffix)
 }
 
 /// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they
@@ -179,19 +179,23 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
         return LockNodes::new(["in-process"], LEASE);
     }
-    LockNodes::new(urls.iter().map(|url| identity(&without_logins(url))), LEASE)
+    LockNodes::new(
+        urls.iter()
+            .map(|url| strip_credentials(&strip_multi_host_credentials(url))),
+        LEASE,
+    )
 }
 
 /// The same nodes as 0.1.3 has stored them. It has kept some passwords of clusters and Sentinels in
 /// the compared value.
-pub(super) fn lock_nodes_with_logins(urls: &[String]) -> LockNodes {
-    LockNodes::new(urls.iter().map(|url| identity(url)), LEASE)
+pub(super) fn legacy_lock_nodes(urls: &[String]) -> LockNodes {
+    LockNodes::new(urls.iter().map(|url| strip_credentials(url)), LEASE)
 }
 
 /// Removes the logins from the URL of a cluster or of Sentinels. With several ports, it is no
 /// standard URL.
-fn without_logins(url: &str) -> String {
-    let has_several_hosts = has_kind(url, "+cluster") || has_kind(url, "+sentinel");
+fn strip_multi_host_credentials(url: &str) -> String {
+    let has_several_hosts = scheme_ends_with(url, "+cluster") || scheme_ends_with(url, "+sentinel");
     let Some((scheme, rest)) = url.split_once("://").filter(|_| has_several_hosts) else {
         return url.to_owned();
     };
@@ -199,7 +203,7 @@ fn without_logins(url: &str) -> String {
     format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or_default())
 }
 
-fn identity(url: &str) -> String {
+fn strip_credentials(url: &str) -> String {
     let Ok(mut parsed) = Url::parse(url) else {
         return url.to_owned();
     };
@@ -215,11 +219,17 @@ mod tests {
     #[test]
     fn lock_node_urls_are_compared_without_their_credentials() {
         assert_eq!(
-            identity("redis://me:one@a:1/2"),
-            identity("redis://:two@a:1/2")
+            strip_credentials("redis://me:one@a:1/2"),
+            strip_credentials("redis://:two@a:1/2")
         );
-        assert_ne!(identity("redis://a:1/2"), identity("redis://a:1/3"));
-        assert_ne!(identity("redis://a:1"), identity("redis://b:1"));
+        assert_ne!(
+            strip_credentials("redis://a:1/2"),
+            strip_credentials("redis://a:1/3")
+        );
+        assert_ne!(
+            strip_credentials("redis://a:1"),
+            strip_credentials("redis://b:1")
+        );
     }
 
     #[test]
@@ -228,7 +238,7 @@ mod tests {
         let plain = "redis+sentinel://a:1,b:2/locks";
         let with_logins = "redis+sentinel://me:one@a:1,b:2/locks?sentinel_password=two";
         assert_eq!(nodes(plain), nodes(with_logins));
-        assert_eq!(nodes(plain), lock_nodes_with_logins(&[plain.to_owned()]));
+        assert_eq!(nodes(plain), legacy_lock_nodes(&[plain.to_owned()]));
         assert_ne!(nodes(plain), nodes("redis+sentinel://a:1,b:2/locks/3"));
         assert_eq!(
             nodes("rediss+cluster://:one@a:1,b:2"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::config::{Config, LockSource, no_redis};
+use super::config::{Config, LockSource, missing_redis_error};
 use super::lock_nodes::Locks;
 use crate::error_chain::chain;
 use crate::repository::resident::ResidentConfig;
@@ -15,13 +15,13 @@ use crate::store::Store;
 
 /// The repository behind the cache. Each kind closes differently.
 #[derive(Debug)]
-pub(super) enum Uncached {
+pub(super) enum UncachedRepository {
     RowLock(Arc<RowLock>),
     Redlocked(Arc<Redlocked>),
     Resident(Arc<Resident>),
 }
 
-impl Uncached {
+impl UncachedRepository {
     pub(super) async fn open(
         config: &Config,
         store: &Arc<Store>,
@@ -53,7 +53,7 @@ impl Uncached {
                     resident.with_context(|| format!("{address} cannot keep resident records"))?,
                 ))
             }
-            (RepositoryKind::Resident, None) => return Err(no_redis().into()),
+            (RepositoryKind::Resident, None) => return Err(missing_redis_error().into()),
         })
     }
 

@@ -6,18 +6,18 @@ use std::time::Duration;
 use anyhow::Context;
 
 use super::config::{Config, LockSource};
-use super::lock_nodes::{lock_nodes, lock_nodes_with_logins};
+use super::lock_nodes::{legacy_lock_nodes, lock_nodes};
 use super::mode::Mode;
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};
 
 /// How long the database remembers that an instance has a shared cache.
-pub(super) const CACHE_NOTE_LASTS: Duration = Duration::from_secs(600);
+pub(super) const SHARED_CACHE_NOTE_TTL: Duration = Duration::from_secs(600);
 
 /// Creates or updates the tables, or checks them. For a service, also checks the other
 /// requirements.
-pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()> {
+pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::Result<()> {
     let database = &config.database;
     let tables = if config.migrates {
         store.migrate().await
@@ -34,7 +34,7 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
     if config.mode == Mode::Demo {
         return Ok(());
     }
-    warn_of_forgetfulness(store, database).await;
+    warn_if_not_durable(store, database).await;
     if config.redis.is_none() && !config.only_reads {
         warn_of_unused_cache(store, database).await;
     } else if config.has_background_jobs {
@@ -46,7 +46,7 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         // nodes are unknown here.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
         (_, LockSource::None) => warn_of_unused_nodes(store, database).await,
-        _ => agree(&config.node_urls(), store, database).await,
+        _ => check_lock_nodes_match(&config.node_urls(), store, database).await,
     }
 }
 
@@ -60,7 +60,10 @@ pub(super) async fn note_shared_cache(store: &Store) {
 /// Logs a warning if other instances have a shared cache, which will not hear of the changes of
 /// this one.
 async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
-    if matches!(store.has_shared_cache(CACHE_NOTE_LASTS).await, Ok(true)) {
+    if matches!(
+        store.has_shared_cache(SHARED_CACHE_NOTE_TTL).await,
+        Ok(true)
+    ) {
         tracing::warn!(
             %database,
             "other instances use a shared cache, but this program does not, so they may show \
@@ -85,7 +88,11 @@ async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::
 }
 
 /// Rejects lock nodes that differ from those of the other instances.
-async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
+async fn check_lock_nodes_match(
+    nodes: &[String],
+    store: &Store,
+    database: &DatabaseUrl,
+) -> anyhow::Result<()> {
     let mine = lock_nodes(nodes);
     let agreed = match store.agree_on_lock_nodes(&mine).await {
         // Skip the comparison if the database is read-only and has no list of nodes yet, because it
@@ -93,7 +100,7 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };
-    if agreed == mine || agreed == lock_nodes_with_logins(nodes) {
+    if agreed == mine || agreed == legacy_lock_nodes(nodes) {
         return Ok(());
     }
     let reason = format!(
@@ -117,7 +124,7 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
 }
 
 /// Logs a warning if the database may lose acknowledged changes.
-async fn warn_of_forgetfulness(store: &Store, database: &DatabaseUrl) {
+async fn warn_if_not_durable(store: &Store, database: &DatabaseUrl) {
     match store.durability_warnings().await {
         Ok(settings) => settings.iter().for_each(|setting| {
             tracing::warn!(%database, "COMMITS ARE NOT DURABLE, so acknowledged changes can be lost: {setting}");

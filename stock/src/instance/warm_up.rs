@@ -6,7 +6,7 @@ use crate::cache::{Cached, Warmed};
 use crate::error_chain::chain;
 
 /// How long to wait for Redis before the cache is warmed.
-const WARM_UP: Duration = Duration::from_secs(10);
+const WARM_UP_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs `load` as soon as messages from other instances arrive, and logs its result. Records that
 /// were loaded earlier would be dropped at that moment.
@@ -14,7 +14,7 @@ pub(crate) async fn warm_up<E: std::error::Error + 'static>(
     cache: &Cached,
     load: impl Future<Output = Result<Warmed, E>>,
 ) {
-    if !cache.connected(WARM_UP).await {
+    if !cache.connected(WARM_UP_CONNECT_TIMEOUT).await {
         return tracing::warn!(
             "skipping the cache warm-up, because this instance is not receiving cache updates from \
              Redis"

@@ -14,7 +14,7 @@ use crate::store::url::{DatabaseUrl, mask};
 
 /// The shortest time for which the log is kept. Requests can be retried safely only within that
 /// time.
-const SHORTEST_RETENTION: Duration = Duration::from_secs(3_600);
+const MIN_RETENTION: Duration = Duration::from_secs(3_600);
 
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
 #[derive(Debug, Clone)]
@@ -88,7 +88,7 @@ impl InventoryBuilder {
     /// [`ErrorKind::Invalid`] for settings that cannot be used. [`ErrorKind::Open`] names the
     /// server that failed.
     pub async fn open(self) -> Result<Inventory, Error> {
-        let config = self.checked().map_err(Error::invalid)?;
+        let config = self.into_config().map_err(Error::invalid)?;
         let instance = Instance::open_with(&config).await;
         let instance =
             instance.map_err(|error| ErrorKind::Open(Arc::from(error.into_boxed_dyn_error())))?;
@@ -96,12 +96,12 @@ impl InventoryBuilder {
     }
 
     /// The configuration, or an error in the words of this builder.
-    fn checked(self) -> Result<Config, String> {
+    fn into_config(self) -> Result<Config, String> {
         let database = self.database_url.reveal().parse::<DatabaseUrl>();
         let database = database.map_err(|error| error.to_string())?;
         let locks = match (self.config.locks, self.repository) {
             (locks @ LockSource::Caller(_), _) => locks,
-            (_, Some(_)) => LockSource::without_nodes(&database, self.config.mode),
+            (_, Some(_)) => LockSource::default_for(&database, self.config.mode),
             (_, None) => LockSource::None,
         };
         let config = Config {
@@ -120,7 +120,11 @@ impl InventoryBuilder {
         if config.lacks_redis() {
             return Err("the `resident` repository needs a Redis server; set `cache`".into());
         }
-        if let Some(redis) = config.redis.as_ref().filter(|it| !is_bare_host(&it.host)) {
+        if let Some(redis) = config
+            .redis
+            .as_ref()
+            .filter(|redis| !is_bare_host(&redis.host))
+        {
             let host = mask(&redis.host);
             return Err(format!(
                 "the host of `cache` is `{host}`; expected only a name or an address"
@@ -132,7 +136,7 @@ impl InventoryBuilder {
             ));
         }
         match config.retention {
-            Some(age) if age < SHORTEST_RETENTION => {
+            Some(age) if age < MIN_RETENTION => {
                 Err(format!("`retention` is {age:?}; expected at least an hour"))
             }
             _ => Ok(config),

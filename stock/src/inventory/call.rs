@@ -22,7 +22,7 @@ pub struct Call<'a, Action> {
 }
 
 /// The options of a [`Call`], checked.
-pub(super) struct Options {
+pub(super) struct CallOptions {
     pub(super) request_id: RequestId,
     pub(super) reason: Option<Reason>,
     pub(super) reference: Option<Reference>,
@@ -59,9 +59,9 @@ impl<'a, Action> Call<'a, Action> {
         self
     }
 
-    pub(super) fn options(&self) -> Result<Options, Error> {
+    pub(super) fn checked_options(&self) -> Result<CallOptions, Error> {
         let request_id = self.request_id.as_deref().map(RequestId::new).transpose()?;
-        Ok(Options {
+        Ok(CallOptions {
             request_id: request_id.unwrap_or_else(RequestId::make),
             reason: self.reason.as_deref().map(Reason::new).transpose()?,
             reference: self.reference.as_deref().map(Reference::new).transpose()?,

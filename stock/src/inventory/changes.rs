@@ -2,7 +2,7 @@
 
 use super::Inventory;
 use super::error::Error;
-use super::reads::Awaited;
+use super::reads::WriteBackScope;
 use crate::domain::log::NotedEntry;
 use crate::domain::sku::WithSku;
 use crate::store::feed::{ChangeCursor, Head};
@@ -26,7 +26,10 @@ impl Inventory {
         head: &Head,
     ) -> Result<Option<ChangePage>, Error> {
         let changes = self.store().changes(after, head);
-        let Some(changes) = self.read_stored(Awaited::Nothing, changes).await? else {
+        let Some(changes) = self
+            .read_from_database(WriteBackScope::Nothing, changes)
+            .await?
+        else {
             return Ok(None);
         };
         let items = self.with_skus(changes.entries, |logged| logged.entry.key);

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 pub use self::new_record::{MAX_NEW_RECORDS, NewRecord};
 
 use self::bindings::Bindings;
-use self::new_record::{Line, check};
-use self::products::Products;
+use self::new_record::{CheckedLine, check_all};
+use self::products::VariantProducts;
 use super::Inventory;
 use super::error::{Error, ErrorKind};
 use super::name::RecordName;
@@ -28,10 +28,10 @@ use crate::store::conflict::Cause;
 use crate::store::{Creation, NewRow, StoreError};
 
 /// The ids that new SKUs get. Spreadsheets show numbers of eleven digits unchanged.
-const PICKED_IDS: Range<u64> = 10_000_000_000..100_000_000_000;
+const GENERATED_ID_RANGE: Range<u64> = 10_000_000_000..100_000_000_000;
 
 /// How long the creation is retried while other creators are in the way.
-const RETRY_FOR: Duration = Duration::from_secs(15);
+const CONFLICT_RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A record that was created, or existed already.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,8 +83,8 @@ impl Inventory {
 
     /// Like [`create_all`](Self::create_all), for any number of records.
     pub(crate) async fn create_many(&self, records: &[NewRecord]) -> Result<Vec<Created>, Error> {
-        let lines = check(records)?;
-        despite_conflicts(|| self.try_to_create(&lines)).await
+        let lines = check_all(records)?;
+        retry_on_conflict(|| self.try_to_create(&lines)).await
     }
 
     /// Creates a single record by its ids, and keeps it in the cache. Can be retried like
@@ -97,7 +97,7 @@ impl Inventory {
     ) -> Result<Creation, Error> {
         let creation = self.repository().create(product_id, key, stock).await?;
         if let Creation::Existing(record) = creation {
-            let line = Line {
+            let line = CheckedLine {
                 sku: None,
                 variant_id: Some(key.variant_id),
                 warehouse_id: key.warehouse_id,
@@ -110,11 +110,13 @@ impl Inventory {
         Ok(creation)
     }
 
-    async fn try_to_create(&self, lines: &[Line]) -> Result<Vec<Created>, Error> {
+    async fn try_to_create(&self, lines: &[CheckedLine]) -> Result<Vec<Created>, Error> {
         let mut bindings = Bindings::read(self.store(), lines).await?;
-        let picked = self.pick_ids(bindings.unbound(lines), lines).await?;
-        let keys = bindings.keys(lines, picked.clone())?;
-        let products = self.products(lines, &keys, &picked).await?;
+        let picked = self
+            .pick_unused_ids(bindings.count_unbound(lines), lines)
+            .await?;
+        let keys = bindings.assign_keys(lines, picked.clone())?;
+        let products = self.read_products(lines, &keys, &picked).await?;
         let wanted = distinct_rows(lines, &keys, &products)?;
         let distinct: Vec<_> = wanted.keys().copied().collect();
         let existing = self.stored_records(&distinct).await?;
@@ -129,16 +131,16 @@ impl Inventory {
             .filter(|row| !existing.contains_key(&row.key))
             .collect();
         let new_bindings = bindings.take_new();
-        let inserted = by_key(self.store().insert(&new_bindings, &missing).await?);
+        let inserted = index_by_key(self.store().insert(&new_bindings, &missing).await?);
         for binding in &new_bindings {
             self.skus.forget(&binding.sku, binding.variant_id);
         }
         if let Some(cache) = self.instance.cache() {
             for record in inserted.values() {
-                cache.exists(record);
+                cache.note_exists(record);
             }
         }
-        let created = |(line, key): (&Line, &StockKey)| Created {
+        let created = |(line, key): (&CheckedLine, &StockKey)| Created {
             record: *inserted.get(key).unwrap_or_else(|| &existing[key]),
             sku: line.sku.as_ref().and(bindings.sku_of(key.variant_id)),
             is_new: inserted.contains_key(key),
@@ -148,12 +150,12 @@ impl Inventory {
 
     /// Reads the products for the lines that name none. A variant with a `picked` id has no records
     /// yet.
-    async fn products(
+    async fn read_products(
         &self,
-        lines: &[Line],
+        lines: &[CheckedLine],
         keys: &[StockKey],
         picked: &Range<u64>,
-    ) -> Result<Products, Error> {
+    ) -> Result<VariantProducts, Error> {
         let mut variant_ids = Vec::new();
         for (line, key) in lines.iter().zip(keys) {
             if line.product_id.is_none() && !picked.contains(&key.variant_id.get()) {
@@ -161,16 +163,21 @@ impl Inventory {
             }
         }
         let stored = self.records_of_variants(&variant_ids).await?;
-        Ok(Products::new(&stored, lines, keys))
+        Ok(VariantProducts::new(&stored, lines, keys))
     }
 
     /// Picks consecutive ids that no variant and no product has. Neighbours keep the inserts into
     /// indexes fast. The start is random, so that concurrent creators do not meet.
-    async fn pick_ids(&self, count: usize, lines: &[Line]) -> Result<Range<u64>, Error> {
+    async fn pick_unused_ids(
+        &self,
+        count: usize,
+        lines: &[CheckedLine],
+    ) -> Result<Range<u64>, Error> {
         if count == 0 {
             return Ok(0..0);
         }
-        let first = rand::random_range(PICKED_IDS.start..PICKED_IDS.end - count as u64);
+        let first =
+            rand::random_range(GENERATED_ID_RANGE.start..GENERATED_ID_RANGE.end - count as u64);
         let ids = first..first + count as u64;
         let named = lines
             .iter()
@@ -184,22 +191,26 @@ impl Inventory {
 
     /// Checks that lines only retry the creation of their records, which exist. Each line comes
     /// with its index.
-    async fn check_retries(&self, retries: &[(usize, &Line, StockRecord)]) -> Result<(), Error> {
-        let differs = |line: &Line, record: &StockRecord| record.levels.stock() != line.stock.get();
+    async fn check_retries(
+        &self,
+        retries: &[(usize, &CheckedLine, StockRecord)],
+    ) -> Result<(), Error> {
+        let differs =
+            |line: &CheckedLine, record: &StockRecord| record.levels.stock() != line.stock.get();
         let changed = retries
             .iter()
             .filter(|(_, line, record)| differs(line, record));
         let changed: Vec<_> = changed.map(|(_, _, record)| record.id).collect();
-        let first_stocks = self.first_stocks(&changed).await?;
+        let initial_stocks = self.first_stocks(&changed).await?;
         for &(index, line, record) in retries {
             // The record exists, and its stock may have changed since it was created. So compare
             // the line with the record's initial stock, from the log. If that log entry was pruned,
             // accept the line, because it may be a retry.
-            let first_stock = first_stocks.get(&record.id);
+            let initial_stock = initial_stocks.get(&record.id);
             let has_other_stock = differs(line, &record)
-                && first_stock.is_some_and(|stock| *stock != line.stock.get());
+                && initial_stock.is_some_and(|stock| *stock != line.stock.get());
             if has_other_stock || line.product_id.is_some_and(|id| id != record.product_id) {
-                return Err(Error::from(ErrorKind::AlreadyExists { record }).at(index));
+                return Err(Error::from(ErrorKind::AlreadyExists { record }).at_index(index));
             }
         }
         Ok(())
@@ -207,15 +218,15 @@ impl Inventory {
 }
 
 /// Retries an attempt while other writers are in the way.
-pub(super) async fn despite_conflicts<T, F>(attempt: impl Fn() -> F) -> Result<T, Error>
+pub(super) async fn retry_on_conflict<T, F>(attempt: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
-    let until = Instant::now() + RETRY_FOR;
+    let deadline = Instant::now() + CONFLICT_RETRY_TIMEOUT;
     loop {
         match attempt().await {
-            Err(error) if error.code() == Code::StoreConflict && Instant::now() < until => {}
-            outcome => return outcome,
+            Err(error) if error.code() == Code::StoreConflict && Instant::now() < deadline => {}
+            result => return result,
         }
         let pause = Duration::from_millis(rand::random_range(1..20));
         tokio::time::sleep(pause).await;
@@ -224,28 +235,30 @@ where
 
 /// One row for each record that the lines name. Lines that name the same record must agree.
 fn distinct_rows(
-    lines: &[Line],
+    lines: &[CheckedLine],
     keys: &[StockKey],
-    products: &Products,
+    products: &VariantProducts,
 ) -> Result<BTreeMap<StockKey, NewRow>, Error> {
     let mut rows = BTreeMap::new();
     for (index, (line, &key)) in lines.iter().zip(keys).enumerate() {
         let row = NewRow {
             key,
-            product_id: line.product_id.unwrap_or(products.of(key.variant_id)),
+            product_id: line
+                .product_id
+                .unwrap_or(products.product_of(key.variant_id)),
             stock: line.stock,
         };
         if *rows.entry(key).or_insert(row) != row {
             let first = keys.iter().take_while(|other| **other != key).count() + 1;
             let reason =
                 format!("line {first} names the same record with a different stock or product");
-            return Err(Error::invalid(reason).at(index));
+            return Err(Error::invalid(reason).at_index(index));
         }
     }
     Ok(rows)
 }
 
-fn by_key(records: impl IntoIterator<Item = StockRecord>) -> HashMap<StockKey, StockRecord> {
+fn index_by_key(records: impl IntoIterator<Item = StockRecord>) -> HashMap<StockKey, StockRecord> {
     let records = records.into_iter();
     records.map(|record| (record.key, record)).collect()
 }

@@ -5,12 +5,12 @@ use super::error::Error;
 use crate::domain::code::Code;
 
 /// How many warehouses a message lists.
-const LISTED: usize = 10;
+const MAX_LISTED_WAREHOUSES: usize = 10;
 
 impl Inventory {
     /// If a record does not exist, adds the warehouses that have its variant to the error. They are
     /// only a hint, so a failure to read them leaves the error as it is.
-    pub(super) async fn add_warehouses(&self, error: Error) -> Error {
+    pub(super) async fn add_warehouse_hint(&self, error: Error) -> Error {
         let Some(key) = error.key().filter(|_| error.code() == Code::NotFound) else {
             return error;
         };
@@ -18,12 +18,17 @@ impl Inventory {
             Ok(warehouses) if !warehouses.is_empty() => warehouses,
             _ => return error,
         };
-        let mut listed = Vec::from_iter(warehouses.iter().take(LISTED).map(ToString::to_string));
-        if warehouses.len() > LISTED {
+        let mut listed = Vec::from_iter(
+            warehouses
+                .iter()
+                .take(MAX_LISTED_WAREHOUSES)
+                .map(ToString::to_string),
+        );
+        if warehouses.len() > MAX_LISTED_WAREHOUSES {
             listed.push("…".into());
         }
         let listed = listed.join(", ");
-        error.with_history(Some(format!(
+        error.with_explanation(Some(format!(
             "the item exists with `warehouse_id` {listed}"
         )))
     }

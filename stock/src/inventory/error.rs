@@ -25,7 +25,7 @@ pub struct Error {
     kind: Box<ErrorKind>,
     line: Option<usize>,
     /// What has become of the order that lacks the units.
-    history: Option<Box<str>>,
+    explanation: Option<Box<str>>,
     order: Option<Box<OrderTotals>>,
 }
 
@@ -158,11 +158,11 @@ impl Error {
 
     /// What has become of that order, in words.
     pub(crate) fn history(&self) -> Option<&str> {
-        self.history.as_deref()
+        self.explanation.as_deref()
     }
 
-    pub(super) fn with_history(mut self, history: Option<String>) -> Self {
-        self.history = history.map(Into::into);
+    pub(super) fn with_explanation(mut self, explanation: Option<String>) -> Self {
+        self.explanation = explanation.map(Into::into);
         self
     }
 
@@ -172,19 +172,19 @@ impl Error {
     }
 
     /// Blames the element at this index of the caller's list.
-    pub(crate) fn at(mut self, index: usize) -> Self {
+    pub(crate) fn at_index(mut self, index: usize) -> Self {
         self.line = Some(index + 1);
         self
     }
 
     /// The error of a request, with the line that has caused it, if one has. `keys` has the record
     /// of each line.
-    pub(super) fn of_failure(failure: JobError, keys: &[StockKey]) -> Self {
-        let line = match &failure {
+    pub(super) fn from_job_error(job_error: JobError, keys: &[StockKey]) -> Self {
+        let line = match &job_error {
             JobError::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
             _ => None,
         };
-        let error = Self::from(match failure.into_error() {
+        let error = Self::from(match job_error.into_error() {
             RepositoryError::Rejected(Rejection::Refused {
                 key,
                 reason:
@@ -205,7 +205,7 @@ impl Error {
         // that record are affected alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
         match line.or_else(first_of_record) {
-            Some(index) => error.at(index),
+            Some(index) => error.at_index(index),
             None => error,
         }
     }
@@ -223,7 +223,7 @@ impl fmt::Display for Error {
             write!(f, "line {line}: ")?;
         }
         match self.history() {
-            Some(history) => write!(f, "{}; {history}", self.kind),
+            Some(explanation) => write!(f, "{}; {explanation}", self.kind),
             None => self.kind.fmt(f),
         }
     }
@@ -240,7 +240,7 @@ impl From<ErrorKind> for Error {
         Self {
             kind: Box::new(kind),
             line: None,
-            history: None,
+            explanation: None,
             order: None,
         }
     }

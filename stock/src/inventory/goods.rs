@@ -58,7 +58,7 @@ impl<'a> IntoFuture for Call<'a, Adjustment> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let options = self.options()?;
+            let options = self.checked_options()?;
             let names = [self.action.name];
             let keys = self.inventory.keys_of_request(&options.request_id, &names);
             let key = keys.await.map_err(Error::without_line)?[0];

@@ -80,11 +80,14 @@ impl Line {
         let keys = inventory.keys_of_request(id, &names).await?;
         let lines = lines.iter().zip(keys).enumerate();
         lines
-            .map(|(index, (line, key))| line.checked(key).map_err(|error| error.at(index)))
+            .map(|(index, (line, key))| {
+                line.to_order_line(key)
+                    .map_err(|error| error.at_index(index))
+            })
             .collect()
     }
 
-    fn checked(&self, key: StockKey) -> Result<OrderLine, Error> {
+    fn to_order_line(&self, key: StockKey) -> Result<OrderLine, Error> {
         let mut line = OrderLine::new(key, Quantity::new(self.quantity)?);
         if let Some(ids) = &self.warehouse_ids {
             line.warehouse_ids = ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?;

@@ -5,7 +5,7 @@ use std::time::Instant;
 use super::Inventory;
 use super::error::Error;
 use super::name::RecordName;
-use super::reads::Awaited;
+use super::reads::WriteBackScope;
 use crate::domain::hold::Hold;
 use crate::domain::log::NotedEntry;
 use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
@@ -18,12 +18,12 @@ use crate::store::{Filter, Page, PageSize, PrefixSearch, Search};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct Selection {
-    records: Records,
+    criterion: Criterion,
     warehouse_id: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Records {
+enum Criterion {
     AvailableBelow(u64),
     Skus(Vec<String>),
     SkuPrefix(String),
@@ -42,7 +42,7 @@ impl Selection {
     /// request timeout, which is 15 seconds by default. Then the page can be short or empty
     /// although more follow.
     pub fn available_below(units: u64) -> Self {
-        Self::of(Records::AvailableBelow(units))
+        Self::from_criterion(Criterion::AvailableBelow(units))
     }
 
     /// The records of the variant with this SKU. An unknown SKU has none.
@@ -52,29 +52,29 @@ impl Selection {
 
     /// The records of the variants with these SKUs.
     pub fn skus(skus: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        Self::of(Records::Skus(skus.into_iter().map(Into::into).collect()))
+        Self::from_criterion(Criterion::Skus(skus.into_iter().map(Into::into).collect()))
     }
 
     /// The records whose present SKU begins with this text, compared byte by byte. They are sorted
     /// by SKU and warehouse. With a warehouse, a page can be short, as for
     /// [`available_below`](Self::available_below).
     pub fn sku_prefix(prefix: impl Into<String>) -> Self {
-        Self::of(Records::SkuPrefix(prefix.into()))
+        Self::from_criterion(Criterion::SkuPrefix(prefix.into()))
     }
 
     /// The records of a variant.
     pub fn variant(variant_id: u64) -> Self {
-        Self::of(Records::Variant(variant_id))
+        Self::from_criterion(Criterion::Variant(variant_id))
     }
 
     /// The records of these variants in one warehouse, which is 0 unless it is set.
     pub fn variants(variant_ids: impl IntoIterator<Item = u64>) -> Self {
-        Self::of(Records::Variants(variant_ids.into_iter().collect()))
+        Self::from_criterion(Criterion::Variants(variant_ids.into_iter().collect()))
     }
 
     /// The records of all variants of a product.
     pub fn product(product_id: u64) -> Self {
-        Self::of(Records::Product(product_id))
+        Self::from_criterion(Criterion::Product(product_id))
     }
 
     /// Leaves out the records of other warehouses.
@@ -83,9 +83,9 @@ impl Selection {
         self
     }
 
-    fn of(records: Records) -> Self {
+    fn from_criterion(criterion: Criterion) -> Self {
         Self {
-            records,
+            criterion,
             warehouse_id: None,
         }
     }
@@ -101,16 +101,16 @@ impl Inventory {
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, Error> {
         let warehouse_id = selection.warehouse_id.map(Id::new).transpose()?;
-        let filter = match &selection.records {
-            Records::AvailableBelow(units) => Filter::AvailableBelow(*units),
-            Records::Variant(id) => Filter::Variant(Id::new(*id)?),
-            Records::Product(id) => Filter::Product(Id::new(*id)?),
-            Records::Variants(ids) => Filter::Variants {
+        let filter = match &selection.criterion {
+            Criterion::AvailableBelow(units) => Filter::AvailableBelow(*units),
+            Criterion::Variant(id) => Filter::Variant(Id::new(*id)?),
+            Criterion::Product(id) => Filter::Product(Id::new(*id)?),
+            Criterion::Variants(ids) => Filter::Variants {
                 variant_ids: ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?,
                 warehouse_id: warehouse_id.unwrap_or_default(),
             },
-            Records::Skus(skus) => return self.list_skus(skus, warehouse_id, cursor, size).await,
-            Records::SkuPrefix(prefix) => {
+            Criterion::Skus(skus) => return self.list_skus(skus, warehouse_id, cursor, size).await,
+            Criterion::SkuPrefix(prefix) => {
                 return self
                     .list_by_prefix(prefix, warehouse_id, cursor, size)
                     .await;
@@ -119,10 +119,10 @@ impl Inventory {
         let search = Search {
             filter: &filter,
             warehouse_id,
-            until: Some(self.end_of_search()),
+            until: Some(self.search_deadline()),
         };
         let page = self.store().search(&search, cursor, size);
-        self.read_stored(Awaited::Nothing, page).await
+        self.read_from_database(WriteBackScope::Nothing, page).await
     }
 
     async fn list_skus(
@@ -136,7 +136,7 @@ impl Inventory {
         let variants = self.variants_of(&skus?).await?;
         let ids: Vec<_> = variants.into_values().collect();
         let page = self.store().list_variants(&ids, warehouse_id, cursor, size);
-        self.read_stored(Awaited::Nothing, page).await
+        self.read_from_database(WriteBackScope::Nothing, page).await
     }
 
     async fn list_by_prefix(
@@ -154,17 +154,18 @@ impl Inventory {
         let search = PrefixSearch {
             prefix,
             warehouse_id,
-            until: self.end_of_search(),
+            until: self.search_deadline(),
         };
         let Some(page) = self.store().search_by_prefix(&search, cursor, size).await? else {
             let reason = "the cursor belongs to another list, or its SKU was renamed; \
                           start again without a cursor";
             return Err(Error::invalid(reason));
         };
-        self.read_stored(Awaited::Nothing, async { Ok(page) }).await
+        self.read_from_database(WriteBackScope::Nothing, async { Ok(page) })
+            .await
     }
 
-    fn end_of_search(&self) -> Instant {
+    fn search_deadline(&self) -> Instant {
         Instant::now() + self.instance.config().request_timeout / 2
     }
 
@@ -177,7 +178,9 @@ impl Inventory {
     ) -> Result<Page<WithSku<NotedEntry>>, Error> {
         let key = self.key(name).await?;
         let page = self.store().history(key, cursor, size);
-        let page = self.read_stored(Awaited::Record(key), page).await?;
+        let page = self
+            .read_from_database(WriteBackScope::Record(key), page)
+            .await?;
         if page.items.is_empty() {
             // Read the record to fail with `not_found` if it does not exist. An empty page alone
             // could also mean that the log was pruned.
@@ -196,7 +199,9 @@ impl Inventory {
         let key = self.key(name).await?;
         let record = self.repository().get(key).await?;
         let page = self.store().open_holds(record.id, cursor, size);
-        let page = self.read_stored(Awaited::Record(key), page).await?;
+        let page = self
+            .read_from_database(WriteBackScope::Record(key), page)
+            .await?;
         self.page_with_skus(page, |hold| hold.key).await
     }
 
@@ -212,7 +217,7 @@ impl Inventory {
         let order_id = OrderId::new(order_id)?;
         let warehouse_id = warehouse_id.map(Id::new).transpose()?;
         let page = self.store().holds_in(&order_id, warehouse_id, cursor, size);
-        let page = self.read_stored(Awaited::All, page).await?;
+        let page = self.read_from_database(WriteBackScope::All, page).await?;
         self.page_with_skus(page, |hold| hold.key).await
     }
 

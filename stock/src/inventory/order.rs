@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Inventory;
-use super::call::{Call, Options};
+use super::call::{Call, CallOptions};
 use super::error::Error;
 use super::line::Line;
 use super::order_totals::ExpiredLine;
@@ -16,7 +16,7 @@ use crate::repository::{BoxFuture, run_order};
 
 /// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second
 /// time.
-const CHANGED_CART: &str =
+const CHANGED_CART_ADVICE: &str =
     "to change a cart, send the whole cart with a new request id and `replace`";
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
@@ -99,16 +99,18 @@ impl Inventory {
         let order_id = request.order_id.clone();
         let is_lock = matches!(request.verb, Verb::Lock { .. });
         let error = match run_order(self.repository(), request).await {
-            Ok(done) => return Ok(done),
-            Err(failure) => Error::of_failure(failure, &keys),
+            Ok(full) => return Ok(full),
+            Err(job_error) => Error::from_job_error(job_error, &keys),
         };
         Err(match error.code() {
-            Code::RequestConflict if is_lock => error.with_history(Some(CHANGED_CART.to_owned())),
+            Code::RequestConflict if is_lock => {
+                error.with_explanation(Some(CHANGED_CART_ADVICE.to_owned()))
+            }
             // A payment that arrives after the order has expired must take its units again, and
             // fails with this code if they were sold in the meantime. Add the order's totals to the
             // error, so that the caller sees what the order still has.
-            Code::InsufficientStock if !is_lock => self.add_totals(error, &order_id).await,
-            _ => self.explain(error).await,
+            Code::InsufficientStock if !is_lock => self.add_order_totals(error, &order_id).await,
+            _ => self.explain_error(error).await,
         })
     }
 }
@@ -134,7 +136,7 @@ impl<'a> Order<'a> {
     /// order has lost, or fails with `insufficient_stock`. It never takes more than those, so a
     /// second payment takes nothing.
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
-        self.call(Ok(Verb::Reserve))
+        self.move_call(Ok(Verb::Reserve))
     }
 
     /// The order is over: unlocks its locked units, releases the paid ones, and gives up the
@@ -143,23 +145,23 @@ impl<'a> Order<'a> {
     ///
     /// Succeeds for a known order in any state, and fails with `not_found` for an unknown one.
     pub fn cancel(&self) -> Call<'a, MoveOrder> {
-        self.call(Ok(Verb::Cancel))
+        self.move_call(Ok(Verb::Cancel))
     }
 
     /// Unlocks all its locked units. Unlike after [`cancel`](Self::cancel), a late payment can
     /// still take expired units.
     pub fn unlock(&self) -> Call<'a, MoveOrder> {
-        self.call(Ok(Verb::Unlock))
+        self.move_call(Ok(Verb::Unlock))
     }
 
     /// The order was refunded: releases all its reserved units.
     pub fn release(&self) -> Call<'a, MoveOrder> {
-        self.call(Ok(Verb::Release))
+        self.move_call(Ok(Verb::Release))
     }
 
     /// The order was shipped: deducts all its reserved units.
     pub fn deduct(&self) -> Call<'a, MoveOrder> {
-        self.call(Ok(Verb::Deduct))
+        self.move_call(Ok(Verb::Deduct))
     }
 
     /// Shipped units came back: makes them available again. Fails with `hold_exceeded` beyond the
@@ -169,16 +171,16 @@ impl<'a> Order<'a> {
         &self,
         lines: impl IntoIterator<Item = impl Into<Line>>,
     ) -> Call<'a, MoveOrder> {
-        self.call(Ok(Verb::Return)).lines(lines)
+        self.move_call(Ok(Verb::Return)).lines(lines)
     }
 
     /// Sets when all its locked units expire, counted from now and rounded up to seconds. The time
     /// may be shorter than the present one. Fails like [`reserve`](Self::reserve).
     pub fn extend(&self, expires_in: Duration) -> Call<'a, MoveOrder> {
-        self.call(whole_seconds(expires_in).map(Verb::Extend))
+        self.move_call(round_up_to_seconds(expires_in).map(Verb::Extend))
     }
 
-    fn call(&self, verb: Result<Verb, InvalidRequest>) -> Call<'a, MoveOrder> {
+    fn move_call(&self, verb: Result<Verb, InvalidRequest>) -> Call<'a, MoveOrder> {
         let order_id = self.id.clone();
         Call::new(
             self.inventory,
@@ -224,16 +226,20 @@ impl Call<'_, LockOrder> {
     ///
     /// As [`Call`].
     pub async fn with_expired(self) -> Result<(Answer, Vec<ExpiredLine>), Error> {
-        let done = self.inventory.run_order(self.request().await?).await?;
+        let full = self.inventory.run_order(self.request().await?).await?;
         let line = |LostLine { key, quantity }| ExpiredLine { key, quantity };
-        Ok((done.answer, done.lost_lines.into_iter().map(line).collect()))
+        Ok((full.answer, full.lost_lines.into_iter().map(line).collect()))
     }
 
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
     pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
-        let options = self.options()?;
+        let options = self.checked_options()?;
         let verb = Verb::Lock {
-            expires_in: self.action.expires_in.map(whole_seconds).transpose()?,
+            expires_in: self
+                .action
+                .expires_in
+                .map(round_up_to_seconds)
+                .transpose()?,
             lines: Line::resolve(&self.action.lines, self.inventory, &options.request_id).await?,
         };
         let mut request = order_request(options, &self.action.order_id, verb)?;
@@ -263,7 +269,7 @@ impl Call<'_, MoveOrder> {
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
     pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
         let verb = self.action.verb.clone()?;
-        let mut request = order_request(self.options()?, &self.action.order_id, verb)?;
+        let mut request = order_request(self.checked_options()?, &self.action.order_id, verb)?;
         if let Some(lines) = &self.action.lines {
             let mut resolved = Line::resolve(lines, self.inventory, &request.request_id).await?;
             for (line, resolved) in lines.iter().zip(&mut resolved) {
@@ -286,14 +292,14 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
     }
 }
 
-fn order_request(options: Options, order_id: &str, verb: Verb) -> Result<OrderRequest, Error> {
+fn order_request(options: CallOptions, order_id: &str, verb: Verb) -> Result<OrderRequest, Error> {
     let mut request = OrderRequest::new(OrderId::new(order_id)?, verb).id(options.request_id);
     request.reason = options.reason;
     request.reference = options.reference;
     Ok(request)
 }
 
-fn whole_seconds(time: Duration) -> Result<ExpiresIn, InvalidRequest> {
+fn round_up_to_seconds(time: Duration) -> Result<ExpiresIn, InvalidRequest> {
     ExpiresIn::seconds(
         time.as_secs()
             .saturating_add(u64::from(time.subsec_nanos() > 0)),

@@ -6,7 +6,7 @@ use super::Inventory;
 use super::error::Error;
 use super::order::Order;
 use super::order_totals::OrderTotals;
-use super::reads::Awaited;
+use super::reads::WriteBackScope;
 use crate::domain::hold::Held;
 use crate::domain::hold_row::{HoldRow, history};
 use crate::domain::operation::StockKey;
@@ -67,11 +67,16 @@ impl Order<'_> {
         let inventory = self.inventory;
         let order_id = OrderId::new(&self.id)?;
         let page = inventory.store().order_lines(&order_id, cursor, size);
-        let page = inventory.read_stored(Awaited::All, page).await?;
+        let page = inventory
+            .read_from_database(WriteBackScope::All, page)
+            .await?;
         let Some(first) = page.items.first() else {
             return Ok(None);
         };
-        let customer = first.customer.as_ref().map(|it| it.as_str().to_owned());
+        let customer = first
+            .customer
+            .as_ref()
+            .map(|customer| customer.as_str().to_owned());
         let lines = inventory.with_skus(page.items, |row| row.hold.key).await?;
         Ok(Some(OrderStatus {
             customer,
@@ -98,22 +103,22 @@ fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
 impl Inventory {
     /// Adds to the error what has become of the units that an order lacks, or where a missing
     /// article is.
-    pub(super) async fn explain(&self, error: Error) -> Error {
+    pub(super) async fn explain_error(&self, error: Error) -> Error {
         match error.order_id().cloned() {
-            Some(order_id) => self.add_totals(error, &order_id).await,
-            None => self.add_warehouses(error).await,
+            Some(order_id) => self.add_order_totals(error, &order_id).await,
+            None => self.add_warehouse_hint(error).await,
         }
     }
 
     /// Adds the totals of an order to an error. If they cannot be read, the error is that of the
     /// read: a rejection without its totals could make a shop refund an order that is paid.
-    pub(super) async fn add_totals(&self, error: Error, order_id: &OrderId) -> Error {
+    pub(super) async fn add_order_totals(&self, error: Error, order_id: &OrderId) -> Error {
         match Box::pin(self.store().all_holds(order_id)).await {
             Ok(Some(holds)) => error
                 .with_totals(OrderTotals::of(&holds))
-                .with_history(history(&holds)),
+                .with_explanation(history(&holds)),
             Ok(None) => error,
-            Err(failed) => failed.into(),
+            Err(read_error) => read_error.into(),
         }
     }
 }

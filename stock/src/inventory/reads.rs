@@ -21,7 +21,7 @@ use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 /// The orders that a read waits for, if Redis has accepted them for resident records and the
 /// database lacks them.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Awaited<'a> {
+pub(super) enum WriteBackScope<'a> {
     Nothing,
     Record(StockKey),
     Request(&'a RequestId),
@@ -29,24 +29,24 @@ pub(super) enum Awaited<'a> {
 }
 
 /// The result of a read.
-pub(super) trait Shown {
+pub(super) trait NoteVersions {
     /// Tells the cache the version of each record that it shows.
     fn note_versions(&self, cache: &Cached);
 }
 
 impl Inventory {
     /// Runs a read of the store.
-    pub(super) async fn read_stored<T: Shown>(
+    pub(super) async fn read_from_database<T: NoteVersions>(
         &self,
-        awaited: Awaited<'_>,
+        write_back: WriteBackScope<'_>,
         read: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, Error> {
         if let Some(resident) = self.instance.resident() {
-            match awaited {
-                Awaited::Nothing => {}
-                Awaited::Record(key) => self.repository().write_back(&[key]).await?,
-                Awaited::Request(id) => resident.write_back_request(id).await?,
-                Awaited::All => self.write_back().await?,
+            match write_back {
+                WriteBackScope::Nothing => {}
+                WriteBackScope::Record(key) => self.repository().write_back(&[key]).await?,
+                WriteBackScope::Request(id) => resident.write_back_request(id).await?,
+                WriteBackScope::All => self.write_back().await?,
             }
         }
         let found = read.await?;
@@ -65,7 +65,9 @@ impl Inventory {
             return Ok(HashMap::new());
         }
         let rows = self.store().read_many(keys);
-        let rows = self.read_stored(Awaited::Nothing, rows).await?;
+        let rows = self
+            .read_from_database(WriteBackScope::Nothing, rows)
+            .await?;
         Ok(rows
             .iter()
             .map(|row| (row.record.key, row.record))
@@ -84,7 +86,9 @@ impl Inventory {
             let mut cursor = Some(0);
             while cursor.is_some() {
                 let page = self.store().list_variants(variant_ids, None, cursor, size);
-                let page = self.read_stored(Awaited::Nothing, page).await?;
+                let page = self
+                    .read_from_database(WriteBackScope::Nothing, page)
+                    .await?;
                 records.extend(page.items.iter().map(|record| record.item));
                 cursor = page.next;
             }
@@ -104,52 +108,52 @@ impl Inventory {
     }
 }
 
-impl Shown for StockRow {
+impl NoteVersions for StockRow {
     fn note_versions(&self, cache: &Cached) {
-        cache.exists(&self.record);
+        cache.note_exists(&self.record);
     }
 }
 
-impl Shown for WithSku<StockRecord> {
+impl NoteVersions for WithSku<StockRecord> {
     fn note_versions(&self, cache: &Cached) {
-        cache.exists(&self.item);
+        cache.note_exists(&self.item);
     }
 }
 
-impl Shown for LogEntry {
+impl NoteVersions for LogEntry {
     fn note_versions(&self, cache: &Cached) {
         cache.note_version(self.key, self.version);
     }
 }
 
-impl Shown for NotedEntry {
+impl NoteVersions for NotedEntry {
     fn note_versions(&self, cache: &Cached) {
         self.entry.note_versions(cache);
     }
 }
 
 /// A hold has no version.
-impl Shown for Hold {
+impl NoteVersions for Hold {
     fn note_versions(&self, _: &Cached) {}
 }
 
-impl Shown for HoldRow {
+impl NoteVersions for HoldRow {
     fn note_versions(&self, _: &Cached) {}
 }
 
-impl<T: Shown> Shown for Vec<T> {
+impl<T: NoteVersions> NoteVersions for Vec<T> {
     fn note_versions(&self, cache: &Cached) {
         self.iter().for_each(|item| item.note_versions(cache));
     }
 }
 
-impl<T: Shown> Shown for Page<T> {
+impl<T: NoteVersions> NoteVersions for Page<T> {
     fn note_versions(&self, cache: &Cached) {
         self.items.note_versions(cache);
     }
 }
 
-impl Shown for Option<Changes> {
+impl NoteVersions for Option<Changes> {
     fn note_versions(&self, cache: &Cached) {
         if let Some(changes) = self {
             changes.entries.note_versions(cache);

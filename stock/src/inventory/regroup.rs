@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 
 use super::Inventory;
-use super::create::despite_conflicts;
+use super::create::retry_on_conflict;
 use super::error::Error;
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, StockKey};
 
 /// The reason that the log has for each moved record.
-const REASON: &str = "regrouped";
+const REGROUP_LOG_REASON: &str = "regrouped";
 
 impl Inventory {
     /// Gives all records of each variant its product, all or nothing. `products` maps variants to
@@ -19,12 +19,12 @@ impl Inventory {
         let records = self.records_of_variants(&variant_ids).await?;
         let mut keys: Vec<_> = records.iter().map(|record| record.key).collect();
         keys.sort_unstable();
-        let outcome = despite_conflicts(|| self.try_to_regroup(&keys, products)).await;
+        let result = retry_on_conflict(|| self.try_to_regroup(&keys, products)).await;
         // Refresh the cache even after an error, because the commit may have taken effect.
         if let Some(cache) = self.instance.cache() {
-            cache.catch_up(keys).await;
+            cache.refresh(keys).await;
         }
-        outcome
+        result
     }
 
     async fn try_to_regroup(
@@ -32,10 +32,10 @@ impl Inventory {
         keys: &[StockKey],
         products: &HashMap<Id, Id>,
     ) -> Result<(), Error> {
-        let reason = Reason::new(REASON)?;
+        let reason = Reason::new(REGROUP_LOG_REASON)?;
         let work = async {
-            let verdict = self.store().regroup(keys, products, &reason).await?;
-            verdict.map_err(Error::from)
+            let result = self.store().regroup(keys, products, &reason).await?;
+            result.map_err(Error::from)
         };
         match self.instance.resident() {
             Some(resident) => resident.while_released(keys, work).await,

@@ -1,7 +1,7 @@
 //! Gives a variant another SKU.
 
 use super::Inventory;
-use super::create::despite_conflicts;
+use super::create::retry_on_conflict;
 use super::error::{Error, ErrorKind};
 use crate::domain::sku::Sku;
 use crate::store::Binding;
@@ -27,7 +27,7 @@ impl Inventory {
     pub(crate) async fn rename(&self, from: &str, to: &str) -> Result<Binding, Error> {
         let from = Sku::new(from)?;
         let to = Sku::new(to)?;
-        let renamed = despite_conflicts(|| self.try_to_rename(&from, &to)).await;
+        let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to)).await;
         // Invalidate the cached SKUs even after an error, because the commit may have taken effect.
         self.skus.note_rename();
         renamed

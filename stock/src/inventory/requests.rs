@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::Inventory;
 use super::error::Error;
-use super::reads::Awaited;
+use super::reads::WriteBackScope;
 use crate::domain::hold::Hold;
 use crate::domain::log::LogEntry;
 use crate::domain::record::StockRecord;
@@ -38,12 +38,14 @@ impl Inventory {
         for (index, change) in request.changes.iter().enumerate() {
             change
                 .check()
-                .map_err(|error| Error::from(error).at(index))?;
+                .map_err(|error| Error::from(error).at_index(index))?;
             keys.push(change.key);
         }
         match self.repository().run(Job::new(request)).await {
-            Ok(done) => Ok(done.answer),
-            Err(failure) => Err(self.explain(Error::of_failure(failure, &keys)).await),
+            Ok(full) => Ok(full.answer),
+            Err(job_error) => Err(self
+                .explain_error(Error::from_job_error(job_error, &keys))
+                .await),
         }
     }
 
@@ -56,12 +58,12 @@ impl Inventory {
         requests: impl Iterator<Item = Request>,
     ) -> Vec<Result<Answer, Error>> {
         let jobs = requests.map(Job::new).collect();
-        let verdicts = self.repository().run_together(jobs).await.into_iter();
-        let result = |verdict: crate::engine::JobResult| match verdict {
-            Ok(done) => Ok(done.answer),
-            Err(failure) => Err(Error::of_failure(failure, &[])),
+        let results = self.repository().run_together(jobs).await.into_iter();
+        let to_answer = |result: crate::engine::JobResult| match result {
+            Ok(full) => Ok(full.answer),
+            Err(job_error) => Err(Error::from_job_error(job_error, &[])),
         };
-        verdicts.map(result).collect()
+        results.map(to_answer).collect()
     }
 
     /// Returns the response to the request with this id. `None` if it was not applied yet: it may
@@ -90,9 +92,13 @@ impl Inventory {
     /// The log entries of a request that was acknowledged, also if it still waits in Redis.
     pub(super) async fn find_request(&self, id: &RequestId) -> Result<Vec<LogEntry>, Error> {
         let search = || self.store().find_requests(std::slice::from_ref(id));
-        let entries = self.read_stored(Awaited::Nothing, search()).await?;
+        let entries = self
+            .read_from_database(WriteBackScope::Nothing, search())
+            .await?;
         if entries.is_empty() && self.instance.resident().is_some() {
-            return self.read_stored(Awaited::Request(id), search()).await;
+            return self
+                .read_from_database(WriteBackScope::Request(id), search())
+                .await;
         }
         Ok(entries)
     }
@@ -108,7 +114,9 @@ impl Inventory {
         wanted.sort_unstable();
         wanted.dedup();
         let holds = self.store().find_holds(&wanted);
-        let holds = self.read_stored(Awaited::Nothing, holds).await?;
+        let holds = self
+            .read_from_database(WriteBackScope::Nothing, holds)
+            .await?;
         self.with_skus(holds, |hold| hold.key).await
     }
 }

@@ -25,28 +25,28 @@ use crate::domain::unit_of_work::Rejection;
 use crate::store::MAX_PAGE;
 
 /// How many bindings are kept for each direction.
-const CAPACITY: usize = 100_000;
+const MAX_CACHED_BINDINGS: usize = 100_000;
 
 /// How long a binding is kept.
-const TTL: Duration = Duration::from_secs(300);
+const BINDING_TTL: Duration = Duration::from_secs(300);
 
 /// The bindings that were read lately.
 pub(super) struct SkuCache {
-    variants: Direction<Sku, Id>,
-    skus: Direction<Id, Sku>,
+    variants: BindingCache<Sku, Id>,
+    skus: BindingCache<Id, Sku>,
     /// How many renames this inventory has tried.
     renames: AtomicU64,
     /// The variants that had no SKU. Only responses rely on this.
-    unnamed: Direction<Id, ()>,
+    without_sku: BindingCache<Id, ()>,
 }
 
 impl SkuCache {
     pub(super) fn new() -> Self {
         Self {
-            variants: Direction::new(),
-            skus: Direction::new(),
+            variants: BindingCache::new(),
+            skus: BindingCache::new(),
             renames: AtomicU64::new(0),
-            unnamed: Direction::new(),
+            without_sku: BindingCache::new(),
         }
     }
 
@@ -60,7 +60,7 @@ impl SkuCache {
     pub(super) fn forget(&self, sku: &Sku, variant_id: Id) {
         self.variants.0.lock().remove(sku);
         self.skus.0.lock().remove(&variant_id);
-        self.unnamed.0.lock().remove(&variant_id);
+        self.without_sku.0.lock().remove(&variant_id);
     }
 }
 
@@ -83,13 +83,13 @@ impl Inventory {
         let mut skus = Vec::new();
         for (index, name) in names.iter().enumerate() {
             if let Some(sku) = name.named_sku() {
-                skus.push(Sku::new(sku).map_err(|error| Error::from(error).at(index))?);
+                skus.push(Sku::new(sku).map_err(|error| Error::from(error).at_index(index))?);
             }
         }
         let variants = self.variants_of(&skus).await?;
         let keys = names.iter().map(|name| key_of(name, &variants));
         keys.enumerate()
-            .map(|(index, key)| key.map_err(|error| error.at(index)))
+            .map(|(index, key)| key.map_err(|error| error.at_index(index)))
             .collect()
     }
 
@@ -122,17 +122,17 @@ impl Inventory {
     /// Returns the variants of these SKUs, which may be former ones. Unknown SKUs are left out.
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
         let cache = &self.skus.variants;
-        let clearings = self.clearings();
-        let renames = self.clearings_of_skus();
-        let (mut found, missing) = cache.split(skus, clearings);
+        let invalidations = self.clear_count();
+        let renames = self.sku_invalidation_count();
+        let (mut found, missing) = cache.look_up(skus, invalidations);
         for skus in missing.chunks(MAX_PAGE as usize) {
             for (sku, binding) in Box::pin(self.store().bindings_of_skus(skus)).await? {
-                cache.keep(sku.clone(), binding.variant_id, clearings);
+                cache.insert(sku.clone(), binding.variant_id, invalidations);
                 found.insert(sku, binding.variant_id);
                 // Cache the variant's present SKU too, because the response will need it.
                 self.skus
                     .skus
-                    .keep(binding.variant_id, binding.sku, renames);
+                    .insert(binding.variant_id, binding.sku, renames);
             }
         }
         Ok(found)
@@ -141,11 +141,11 @@ impl Inventory {
     /// Returns the SKUs of these variants. Variants without one are left out.
     pub async fn skus_of(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
         let cache = &self.skus.skus;
-        let clearings = self.clearings_of_skus();
-        let (mut found, missing) = cache.split(variant_ids, clearings);
+        let invalidations = self.sku_invalidation_count();
+        let (mut found, missing) = cache.look_up(variant_ids, invalidations);
         for variant_ids in missing.chunks(MAX_PAGE as usize) {
             for binding in Box::pin(self.store().bindings_of_variants(variant_ids)).await? {
-                cache.keep(binding.variant_id, binding.sku.clone(), clearings);
+                cache.insert(binding.variant_id, binding.sku.clone(), invalidations);
                 found.insert(binding.variant_id, binding.sku);
             }
         }
@@ -156,12 +156,12 @@ impl Inventory {
     /// no query each time. So a SKU that another instance has given it may be missing for five
     /// minutes.
     pub(crate) async fn skus_to_show(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
-        let clearings = self.clearings_of_skus();
-        let (mut found, missing) = self.skus.skus.split(variant_ids, clearings);
-        let (_, unknown) = self.skus.unnamed.split(&missing, clearings);
+        let invalidations = self.sku_invalidation_count();
+        let (mut found, missing) = self.skus.skus.look_up(variant_ids, invalidations);
+        let (_, unknown) = self.skus.without_sku.look_up(&missing, invalidations);
         found.extend(self.skus_of(&unknown).await?);
         for variant_id in unknown.into_iter().filter(|id| !found.contains_key(id)) {
-            self.skus.unnamed.keep(variant_id, (), clearings);
+            self.skus.without_sku.insert(variant_id, (), invalidations);
         }
         Ok(found)
     }
@@ -182,13 +182,13 @@ impl Inventory {
     }
 
     /// How often the cached SKUs of variants were outdated.
-    fn clearings_of_skus(&self) -> u64 {
-        self.clearings() + self.skus.renames.load(Ordering::SeqCst)
+    fn sku_invalidation_count(&self) -> u64 {
+        self.clear_count() + self.skus.renames.load(Ordering::SeqCst)
     }
 
     /// How often the cache was cleared.
-    fn clearings(&self) -> u64 {
-        self.instance.cache().map_or(0, Cached::clearings)
+    fn clear_count(&self) -> u64 {
+        self.instance.cache().map_or(0, Cached::clear_count)
     }
 }
 
@@ -207,31 +207,31 @@ fn key_of(name: &RecordName, variants: &HashMap<Sku, Id>) -> Result<StockKey, Er
 }
 
 /// The cached bindings in one direction.
-struct Direction<K, V>(Mutex<Cache<K, Kept<V>>>);
+struct BindingCache<K, V>(Mutex<Cache<K, CacheEntry<V>>>);
 
 #[derive(Clone)]
-struct Kept<V> {
+struct CacheEntry<V> {
     value: V,
     /// How often the cache had been cleared before the value was read.
-    clearings: u64,
+    invalidations: u64,
     expires: Instant,
 }
 
-impl<K: Clone + Hash + Ord, V: Clone> Direction<K, V> {
+impl<K: Clone + Hash + Ord, V: Clone> BindingCache<K, V> {
     fn new() -> Self {
-        Self(Mutex::new(Cache::new(CAPACITY)))
+        Self(Mutex::new(Cache::new(MAX_CACHED_BINDINGS)))
     }
 
     /// Returns the cached bindings of these keys, and the other keys without duplicates.
-    fn split(&self, keys: &[K], clearings: u64) -> (HashMap<K, V>, Vec<K>) {
+    fn look_up(&self, keys: &[K], invalidations: u64) -> (HashMap<K, V>, Vec<K>) {
         let mut found = HashMap::new();
         let mut missing = Vec::new();
         let now = Instant::now();
         let cache = self.0.lock();
         for key in keys {
             match cache.get(key) {
-                Some(kept) if kept.clearings == clearings && now < kept.expires => {
-                    found.insert(key.clone(), kept.value.clone());
+                Some(entry) if entry.invalidations == invalidations && now < entry.expires => {
+                    found.insert(key.clone(), entry.value.clone());
                 }
                 _ => missing.push(key.clone()),
             }
@@ -241,13 +241,13 @@ impl<K: Clone + Hash + Ord, V: Clone> Direction<K, V> {
         (found, missing)
     }
 
-    fn keep(&self, key: K, value: V, clearings: u64) {
-        let expires = Instant::now() + TTL;
+    fn insert(&self, key: K, value: V, invalidations: u64) {
+        let expires = Instant::now() + BINDING_TTL;
         self.0.lock().insert(
             key,
-            Kept {
+            CacheEntry {
                 value,
-                clearings,
+                invalidations,
                 expires,
             },
         );

@@ -14,16 +14,16 @@ use tokio_util::sync::CancellationToken;
 use crate::error_chain::chain;
 
 /// The key that names the database whose records this Redis has, by its server or cluster.
-pub(crate) const DATABASE: &str = "product_stock:identity";
+pub(crate) const DATABASE_IDENTITY_KEY: &str = "product_stock:identity";
 
 /// The key in which releases name that database, by its address.
-pub(crate) const DATABASE_ADDRESS: &str = "product_stock:database";
+pub(crate) const DATABASE_ADDRESS_KEY: &str = "product_stock:database";
 
 /// The pause after the first failure. It doubles with each further one.
 const FIRST_RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// How often the pause doubles at most.
-const DOUBLINGS: u32 = 6;
+const MAX_DELAY_DOUBLINGS: u32 = 6;
 
 /// A connection that callers share.
 #[derive(Debug, Clone)]
@@ -34,11 +34,12 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Connects. `hear` is called with each message of the subscribed channels. It must not block.
+    /// Connects. `on_message` is called with each message of the subscribed channels. It must not
+    /// block.
     pub(crate) async fn open(
         info: &ConnectionInfo,
         response_timeout: Duration,
-        hear: impl Fn(&str) + Send + Sync + 'static,
+        on_message: impl Fn(&str) + Send + Sync + 'static,
     ) -> RedisResult<Self> {
         // Use RESP3. Only then does the client notice a closed connection, and can subscribe and
         // send commands on the same connection.
@@ -49,11 +50,11 @@ impl Connection {
         let client = Client::open(info.clone().set_redis_settings(settings))?;
         let end = CancellationToken::new();
         let ended = end.clone();
-        let pushed = move |push: PushInfo| {
+        let on_push = move |push: PushInfo| {
             match (push.kind, push.data.last()) {
                 (PushKind::Disconnection, _) => ended.cancel(),
                 (PushKind::Message, Some(Value::BulkString(text))) => {
-                    hear(&String::from_utf8_lossy(text));
+                    on_message(&String::from_utf8_lossy(text));
                 }
                 _ => {}
             }
@@ -62,12 +63,12 @@ impl Connection {
         let config = AsyncConnectionConfig::new().set_connection_timeout(Some(response_timeout));
         let config = config
             .set_response_timeout(Some(response_timeout))
-            .set_push_sender(pushed);
+            .set_push_sender(on_push);
         let commands = client
             .get_multiplexed_async_connection_with_config(&config)
             .await;
-        let mut commands = commands.map_err(without_arguments)?;
-        check_mode(&mut commands).await?;
+        let mut commands = commands.map_err(strip_command_arguments)?;
+        check_server_mode(&mut commands).await?;
         Ok(Self { commands, end })
     }
 
@@ -77,15 +78,16 @@ impl Connection {
         // Strip the user from the database's address, because instances may log in to the same
         // database as different users.
         let database = database.rsplit('@').next().unwrap_or_default();
-        let mut both = redis::pipe();
-        both.cmd("SET")
-            .arg(DATABASE)
+        let mut pipeline = redis::pipe();
+        pipeline
+            .cmd("SET")
+            .arg(DATABASE_IDENTITY_KEY)
             .arg(database)
             .arg("NX")
             .ignore()
             .cmd("GET")
-            .arg(DATABASE);
-        match both.query_async::<(String,)>(&mut self.commands).await {
+            .arg(DATABASE_IDENTITY_KEY);
+        match pipeline.query_async::<(String,)>(&mut self.commands).await {
             Ok((other,)) if other != database => tracing::warn!(
                 database,
                 other,
@@ -103,7 +105,7 @@ impl Connection {
 
 /// Rejects a node of Redis Cluster, a Sentinel, and a sharded database. They accept a connection,
 /// and then reject most commands.
-async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
+async fn check_server_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let mut hello = redis::cmd("HELLO");
     let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
     let mode = facts.get("mode").map(redis::from_redis_value_ref::<String>);
@@ -124,9 +126,9 @@ async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
 /// calls.
 async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     let script = Script::new("return 0");
-    let mut call = script.key(DATABASE);
+    let mut call = script.key(DATABASE_IDENTITY_KEY);
     match call
-        .key(DATABASE_ADDRESS)
+        .key(DATABASE_ADDRESS_KEY)
         .invoke_async::<()>(commands)
         .await
     {
@@ -141,7 +143,7 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
 
 /// A server that does not know a command repeats its arguments. Those of the login contain the
 /// password.
-fn without_arguments(error: RedisError) -> RedisError {
+fn strip_command_arguments(error: RedisError) -> RedisError {
     match error
         .detail()
         .and_then(|detail| detail.split_once(", with args"))
@@ -159,7 +161,7 @@ fn without_arguments(error: RedisError) -> RedisError {
 /// Failed attempts to use a Redis, since it last worked.
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
-    number: u32,
+    count: u32,
     causes: HashSet<String>,
 }
 
@@ -170,8 +172,8 @@ impl Failures {
         if self.causes.insert(error.to_string()) {
             tracing::warn!(address = %redis.addr(), error = %chain(error), "Redis cannot be used");
         }
-        let pause = FIRST_RECONNECT_DELAY * 2_u32.pow(self.number.min(DOUBLINGS));
-        self.number += 1;
+        let pause = FIRST_RECONNECT_DELAY * 2_u32.pow(self.count.min(MAX_DELAY_DOUBLINGS));
+        self.count += 1;
         pause.mul_f64(rand::random_range(0.5..1.0))
     }
 }

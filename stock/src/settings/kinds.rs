@@ -19,7 +19,7 @@ pub enum RepositoryKind {
 
 impl fmt::Display for RepositoryKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&name(self))
+        f.write_str(&choice_name(self))
     }
 }
 
@@ -33,15 +33,15 @@ pub enum LogFormat {
     Json,
 }
 
-pub(super) fn name(kind: &impl ValueEnum) -> String {
+pub(super) fn choice_name(kind: &impl ValueEnum) -> String {
     kind.to_possible_value()
         .map(|value| value.get_name().to_owned())
         .unwrap_or_default()
 }
 
 /// Parses one of the allowed words.
-pub(super) fn word<T: ValueEnum>(text: &str) -> Result<T, String> {
-    let names: Vec<_> = T::value_variants().iter().map(name).collect();
+pub(super) fn parse_choice<T: ValueEnum>(text: &str) -> Result<T, String> {
+    let names: Vec<_> = T::value_variants().iter().map(choice_name).collect();
     let (last, others) = names
         .split_last()
         .map_or(("", &[][..]), |(last, others)| (last, others));

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use url::Host;
 
-use super::tokens::{Scope, Token, Tokens, rejected};
-use super::values::seconds;
+use super::tokens::{Scope, Token, Tokens, entry_error};
+use super::values::seconds_parser;
 use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, WarmList, accept_skus};
 
 /// All settings of `stock serve`.
@@ -30,10 +30,10 @@ pub(crate) struct ServiceSettings {
     /// HOST:PORT to which other instances forward requests while this instance is the writer. Set
     /// it to off to neither send nor receive forwarded requests [default: the bound address; for
     /// 0.0.0.0 and ::, the local address that leads to the database, or else to a lock node]
-    #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
+    #[arg(long, env = "STOCK_ADVERTISE", value_parser = parse_advertise)]
     pub(crate) advertise: Option<Advertise>,
     /// How long a lease lasts without renewal, 2 to 60 seconds. Instances may use different values
-    #[arg(long, env = "STOCK_LOCK_TTL", default_value = "10", value_parser = seconds(2..=60))]
+    #[arg(long, env = "STOCK_LOCK_TTL", default_value = "10", value_parser = seconds_parser(2..=60))]
     pub(crate) lock_ttl: Duration,
 }
 
@@ -65,11 +65,11 @@ impl ServiceSettings {
             secret,
         });
         let mut accepted = Vec::from_iter(admin);
-        for (number, token) in (1..).zip(self.tokens.listed()?) {
-            let mut same = accepted.iter().filter(|it| it.secret == token.secret);
-            if let Some(other) = same.find(|it| it.scope != token.scope) {
+        for (number, token) in (1..).zip(self.tokens.parse_list()?) {
+            let mut same = accepted.iter().filter(|other| other.secret == token.secret);
+            if let Some(other) = same.find(|other| other.scope != token.scope) {
                 let reason = format!("also has the scope {}; use another token", other.scope);
-                return Err(rejected(number, &reason));
+                return Err(entry_error(number, &reason));
             }
             accepted.push(token);
         }
@@ -78,7 +78,7 @@ impl ServiceSettings {
 
     /// Checks that there is a token if other machines can connect, and that each is long enough.
     pub(crate) fn check_exposure(&self) -> Result<(), SettingsError> {
-        let listed = self.tokens.listed()?;
+        let listed = self.tokens.parse_list()?;
         if listed.is_empty() || self.base.api_token.is_some() {
             self.base.check_exposure()?;
         }
@@ -92,7 +92,7 @@ impl ServiceSettings {
                     "has a token of {length} characters, but needs at least {SHORTEST_TOKEN}, \
                      because other machines can connect to STOCK_BIND"
                 );
-                return Err(rejected(number, &reason));
+                return Err(entry_error(number, &reason));
             }
         }
         Ok(())
@@ -100,7 +100,7 @@ impl ServiceSettings {
 }
 
 /// Parses `HOST:PORT` or `off`.
-fn advertise(text: &str) -> Result<Advertise, String> {
+fn parse_advertise(text: &str) -> Result<Advertise, String> {
     let text = text.trim();
     if text == "off" {
         return Ok(Advertise::Off);
@@ -130,9 +130,9 @@ mod tests {
 
     #[test]
     fn the_advertise_setting_accepts_only_off_or_a_specific_host_and_port() {
-        assert_eq!(advertise("off\r"), Ok(Advertise::Off));
+        assert_eq!(parse_advertise("off\r"), Ok(Advertise::Off));
         for good in ["10.0.0.7:8080", "stock-1.shop.svc:443", "[fd00::7]:8080"] {
-            assert_eq!(advertise(good), Ok(Advertise::At(good.to_owned())));
+            assert_eq!(parse_advertise(good), Ok(Advertise::At(good.to_owned())));
         }
         for bad in [
             "on",
@@ -146,7 +146,7 @@ mod tests {
             "http://a:80",
             "a b:80",
         ] {
-            assert!(advertise(bad).is_err(), "{bad}");
+            assert!(parse_advertise(bad).is_err(), "{bad}");
         }
     }
 }

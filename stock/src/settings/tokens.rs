@@ -4,10 +4,10 @@ use std::fmt;
 
 use clap::ValueEnum;
 
-use super::kinds::{name, word};
+use super::kinds::{choice_name, parse_choice};
 use super::{Secret, SettingsError};
 
-const VARIABLE: &str = "STOCK_TOKENS";
+const TOKENS_VARIABLE: &str = "STOCK_TOKENS";
 
 /// The setting `STOCK_TOKENS`. The default has no tokens.
 ///
@@ -59,13 +59,13 @@ impl Tokens {
 
     /// The list from the environment.
     pub fn from_env() -> Self {
-        let list = std::env::var_os(VARIABLE).unwrap_or_default();
+        let list = std::env::var_os(TOKENS_VARIABLE).unwrap_or_default();
         Self::new(list.to_string_lossy())
     }
 
     /// The scopes of the list, without the tokens.
     pub(super) fn masked(&self) -> String {
-        let Ok(listed) = self.listed() else {
+        let Ok(listed) = self.parse_list() else {
             return "***".to_owned();
         };
         let entries = listed.iter().map(|token| format!("{}:***", token.scope));
@@ -78,28 +78,31 @@ impl Tokens {
         scopes.any(|scope| text.contains(&format!("{scope}:")))
     }
 
-    pub(super) fn listed(&self) -> Result<Vec<Token>, SettingsError> {
-        let entries = self.tokens.iter().flat_map(|it| it.reveal().split(','));
+    pub(super) fn parse_list(&self) -> Result<Vec<Token>, SettingsError> {
+        let entries = self.tokens.iter().flat_map(|list| list.reveal().split(','));
         (1..)
             .zip(entries)
-            .map(|(number, entry)| parse(entry).map_err(|reason| rejected(number, &reason)))
+            .map(|(number, entry)| {
+                parse_entry(entry).map_err(|reason| entry_error(number, &reason))
+            })
             .collect()
     }
 }
 
 impl fmt::Display for Scope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&name(self))
+        f.write_str(&choice_name(self))
     }
 }
 
 /// Parses `SCOPE:TOKEN`. The error quotes nothing, because any part may be the secret.
-fn parse(entry: &str) -> Result<Token, String> {
+fn parse_entry(entry: &str) -> Result<Token, String> {
     let (scope, secret) = entry
         .trim()
         .split_once(':')
         .ok_or("is not SCOPE:TOKEN; separate entries with commas")?;
-    let scope = word(scope).map_err(|expected| format!("has an unknown scope; {expected}"))?;
+    let scope =
+        parse_choice(scope).map_err(|expected| format!("has an unknown scope; {expected}"))?;
     if secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err("needs a token of visible ASCII characters, without spaces".to_owned());
     }
@@ -107,6 +110,6 @@ fn parse(entry: &str) -> Result<Token, String> {
     Ok(Token { scope, secret })
 }
 
-pub(super) fn rejected(number: usize, reason: &str) -> SettingsError {
-    SettingsError::new(VARIABLE, "***", format!("entry {number} {reason}"))
+pub(super) fn entry_error(number: usize, reason: &str) -> SettingsError {
+    SettingsError::new(TOKENS_VARIABLE, "***", format!("entry {number} {reason}"))
 }

@@ -46,7 +46,9 @@ pub struct TlsFiles {
 }
 
 /// Parses whole numbers within these bounds.
-pub(super) fn number<T>(allowed: RangeInclusive<T>) -> impl Fn(&str) -> Result<T, String> + Clone
+pub(super) fn number_parser<T>(
+    allowed: RangeInclusive<T>,
+) -> impl Fn(&str) -> Result<T, String> + Clone
 where
     T: FromStr + PartialOrd + fmt::Display + Clone,
 {
@@ -57,10 +59,10 @@ where
 }
 
 /// Parses whole seconds within these bounds.
-pub(super) fn seconds(
+pub(super) fn seconds_parser(
     allowed: RangeInclusive<u64>,
 ) -> impl Fn(&str) -> Result<Duration, String> + Clone {
-    let number = number(allowed);
+    let number = number_parser(allowed);
     move |text| {
         number(text)
             .map(Duration::from_secs)
@@ -69,7 +71,7 @@ pub(super) fn seconds(
 }
 
 /// Parses an age of at least an hour.
-pub(super) fn age(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_age(text: &str) -> Result<Duration, String> {
     let age = humantime::parse_duration(text)
         .ok()
         .filter(|age| *age >= Duration::from_secs(3_600));
@@ -77,7 +79,7 @@ pub(super) fn age(text: &str) -> Result<Duration, String> {
 }
 
 /// Parses on and off.
-pub(super) fn switch(text: &str) -> Result<bool, String> {
+pub(super) fn parse_switch(text: &str) -> Result<bool, String> {
     match text {
         "on" | "true" | "1" => Ok(true),
         "off" | "false" | "0" => Ok(false),
@@ -86,7 +88,7 @@ pub(super) fn switch(text: &str) -> Result<bool, String> {
 }
 
 /// Parses a socket address.
-pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
     let local = text
         .strip_prefix("localhost:")
         .map(|port| format!("127.0.0.1:{port}"));
@@ -97,7 +99,7 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
 }
 
 /// Parses the time for which a restarted lock node does not vote.
-pub(super) fn restart_guard(text: &str) -> Result<RestartGuard, String> {
+pub(super) fn parse_restart_guard(text: &str) -> Result<RestartGuard, String> {
     match (text, text.parse()) {
         ("max-ttl", _) => Ok(RestartGuard::MaxTtl),
         ("off", _) => Ok(RestartGuard::Off),
@@ -107,12 +109,12 @@ pub(super) fn restart_guard(text: &str) -> Result<RestartGuard, String> {
 }
 
 /// Parses one of several records.
-pub(super) fn record(text: &str) -> Result<StockKey, InvalidStockKey> {
+pub(super) fn parse_stock_key(text: &str) -> Result<StockKey, InvalidStockKey> {
     text.trim().parse()
 }
 
 /// Parses one of several host names.
-pub(super) fn host(text: &str) -> Result<String, String> {
+pub(super) fn parse_host(text: &str) -> Result<String, String> {
     let name = text.trim().to_ascii_lowercase();
     if !name.is_empty()
         && name
@@ -125,16 +127,16 @@ pub(super) fn host(text: &str) -> Result<String, String> {
 }
 
 /// Parses one of several origins of pages.
-pub(super) fn origin(text: &str) -> Result<HeaderValue, String> {
-    let rejected = || {
+pub(super) fn parse_origin(text: &str) -> Result<HeaderValue, String> {
+    let expected = || {
         "expected origins such as https://shop.example, separated by commas, without paths"
             .to_owned()
     };
-    let url = Url::parse(text.trim()).map_err(|_| rejected())?;
+    let url = Url::parse(text.trim()).map_err(|_| expected())?;
     let is_origin = matches!(url.scheme(), "http" | "https")
         && url.as_str() == format!("{}/", url.origin().ascii_serialization());
     HeaderValue::from_str(&url.origin().ascii_serialization())
         .ok()
         .filter(|_| is_origin)
-        .ok_or_else(rejected)
+        .ok_or_else(expected)
 }

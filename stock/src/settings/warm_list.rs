@@ -10,14 +10,14 @@ use std::str::FromStr;
 
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
-use super::values::record;
+use super::values::parse_stock_key;
 use crate::domain::operation::StockKey;
 use crate::domain::sku::{InvalidSku, Sku};
 
 /// The id of the flag `--cache-warm`.
-const FLAG: &str = "cache_warm";
+const CACHE_WARM_ARG_ID: &str = "cache_warm";
 
-const HELP: &str = "Records that `stock serve` loads into the cache at startup, separated by commas. Give each as a \
+const CACHE_WARM_HELP: &str = "Records that `stock serve` loads into the cache at startup, separated by commas. Give each as a \
  SKU, which covers all its warehouses, or as VARIANT/WAREHOUSE ids. Requires REDIS_HOST";
 
 /// The records to load into the cache.
@@ -44,7 +44,7 @@ impl FromStr for WarmEntry {
     type Err = InvalidSku;
 
     fn from_str(text: &str) -> Result<Self, InvalidSku> {
-        match record(text) {
+        match parse_stock_key(text) {
             Ok(key) => Ok(Self::Key(key)),
             Err(_) => Sku::new(text.trim()).map(Self::Sku),
         }
@@ -67,16 +67,17 @@ impl FromIterator<WarmEntry> for WarmList {
 /// Lets the flag `--cache-warm` take SKUs. The command must flatten a [`WarmList`] before its
 /// settings.
 pub(crate) fn accept_skus(arg: Arg) -> Arg {
-    if arg.get_id() != FLAG {
+    if arg.get_id() != CACHE_WARM_ARG_ID {
         return arg;
     }
-    arg.value_parser(value_parser!(WarmEntry)).help(HELP)
+    arg.value_parser(value_parser!(WarmEntry))
+        .help(CACHE_WARM_HELP)
 }
 
 /// Whether this flag takes only ids, and the value of its variable has a SKU.
-pub(super) fn has_unwanted_skus(arg: &Arg, value: &OsStr) -> bool {
+pub(super) fn has_unsupported_skus(arg: &Arg, value: &OsStr) -> bool {
     let is_sku = |entry: &str| matches!(entry.parse(), Ok(WarmEntry::Sku(_)));
-    arg.get_id() == FLAG
+    arg.get_id() == CACHE_WARM_ARG_ID
         && arg.get_value_parser().type_id() == TypeId::of::<StockKey>()
         && value.to_string_lossy().split(',').any(is_sku)
 }
@@ -99,7 +100,7 @@ impl FromArgMatches for WarmList {
     }
 
     fn from_arg_matches_mut(matches: &mut ArgMatches) -> Result<Self, clap::Error> {
-        let entries = matches.remove_many::<WarmEntry>(FLAG);
+        let entries = matches.remove_many::<WarmEntry>(CACHE_WARM_ARG_ID);
         Ok(entries.into_iter().flatten().collect())
     }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Key, key, of_key};
+use super::{WireKey, decode_key, encode_key};
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity};
 use crate::domain::request::{
@@ -38,7 +38,7 @@ struct WireOrder {
     customer: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     supersedes: bool,
-    keys: Vec<Key>,
+    keys: Vec<WireKey>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ struct WireLine {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct WireChange {
-    key: Key,
+    key: WireKey,
     action: Action,
     quantity: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -111,7 +111,7 @@ impl WireRequest {
             RequestId::new(&self.id).ok()?,
             changes.collect::<Option<_>>()?,
         );
-        request.order = optional(self.order, WireOrder::parse)?.map(Box::new);
+        request.order = parse_optional(self.order, WireOrder::parse)?.map(Box::new);
         Some(request)
     }
 }
@@ -131,12 +131,12 @@ impl WireOrder {
             lines: kind.lines().iter().map(WireLine::of).collect(),
             customer: kind.customer().map(|id| id.as_str().to_owned()),
             supersedes: matches!(kind, OrderKind::Replace { .. } | OrderKind::Cancel),
-            keys: keys.iter().copied().map(of_key).collect(),
+            keys: keys.iter().copied().map(encode_key).collect(),
         }
     }
 
     fn parse(self) -> Option<WholeOrder> {
-        let customer = optional(self.customer, |id| Customer::new(&id).ok())?;
+        let customer = parse_optional(self.customer, |id| Customer::new(&id).ok())?;
         let lines = self.lines.into_iter().map(WireLine::parse);
         let lines = lines.collect::<Option<_>>()?;
         let kind = match (&self.step, self.supersedes) {
@@ -148,8 +148,12 @@ impl WireOrder {
         Some(WholeOrder {
             order_id: OrderId::new(&self.id).ok()?,
             kind,
-            note: optional(self.step.as_ref(), Action::note)?.unwrap_or_default(),
-            keys: self.keys.into_iter().map(key).collect::<Option<_>>()?,
+            note: parse_optional(self.step.as_ref(), Action::note)?.unwrap_or_default(),
+            keys: self
+                .keys
+                .into_iter()
+                .map(decode_key)
+                .collect::<Option<_>>()?,
         })
     }
 }
@@ -177,7 +181,7 @@ impl WireLine {
             variant_id: Id::new(self.variant).ok()?,
             warehouse_ids: warehouse_ids.collect::<Option<_>>()?,
             quantity: Quantity::new(self.quantity).ok()?,
-            keep: optional(self.keep, |units| Quantity::new(units).ok())?,
+            keep: parse_optional(self.keep, |units| Quantity::new(units).ok())?,
         })
     }
 }
@@ -205,7 +209,7 @@ impl WireChange {
             asked: None,
         };
         Self {
-            key: of_key(key),
+            key: encode_key(key),
             action: Action::of(operation, expires_in, &note),
             quantity: quantity.get(),
             order: order_id.map(|id| id.as_str().to_owned()),
@@ -227,14 +231,14 @@ impl WireChange {
     fn parse(self) -> Option<Change> {
         let note = self.action.note()?;
         Some(Change {
-            key: key(self.key)?,
+            key: decode_key(self.key)?,
             operation: self.action.operation()?,
             quantity: Quantity::new(self.quantity).ok()?,
-            order_id: optional(self.order, |id| OrderId::new(&id).ok())?,
-            expires_in: optional(self.action.expires_in, seconds)?,
+            order_id: parse_optional(self.order, |id| OrderId::new(&id).ok())?,
+            expires_in: parse_optional(self.action.expires_in, parse_expires_in)?,
             version: self.version,
             expected_stock: self.expected_stock,
-            keep: optional(self.keep, |units| Quantity::new(units).ok())?,
+            keep: parse_optional(self.keep, |units| Quantity::new(units).ok())?,
             reason: note.reason,
             reference: note.reference,
             intent: match self.intent {
@@ -248,7 +252,7 @@ impl WireChange {
                 ),
                 WireIntent::WholeOrder => Intent::WholeOrder,
             },
-            limit: optional(self.limit, |units| Quantity::new(units).ok())?,
+            limit: parse_optional(self.limit, |units| Quantity::new(units).ok())?,
             ended_at: None,
         })
     }
@@ -259,8 +263,8 @@ impl Action {
         Self {
             operation: operation.name().to_owned(),
             expires_in: expires_in.map(ExpiresIn::get),
-            reason: note.reason.as_ref().map(|it| it.as_str().to_owned()),
-            reference: note.reference.as_ref().map(|it| it.as_str().to_owned()),
+            reason: note.reason.as_ref().map(|text| text.as_str().to_owned()),
+            reference: note.reference.as_ref().map(|text| text.as_str().to_owned()),
         }
     }
 
@@ -270,8 +274,8 @@ impl Action {
 
     fn note(&self) -> Option<Note> {
         Some(Note {
-            reason: optional(self.reason.as_deref(), |text| Reason::new(text).ok())?,
-            reference: optional(self.reference.as_deref(), |text| Reference::new(text).ok())?,
+            reason: parse_optional(self.reason.as_deref(), |text| Reason::new(text).ok())?,
+            reference: parse_optional(self.reference.as_deref(), |text| Reference::new(text).ok())?,
             asked: None,
         })
     }
@@ -284,7 +288,7 @@ impl Action {
             Operation::Release => Movement::Release,
             Operation::Deduct => Movement::Deduct,
             Operation::Lock => {
-                let expires_in = seconds(self.expires_in?)?;
+                let expires_in = parse_expires_in(self.expires_in?)?;
                 return Some(OrderKind::Extend { expires_in });
             }
             Operation::Add if !lines.is_empty() => return Some(OrderKind::Return { lines }),
@@ -294,11 +298,11 @@ impl Action {
     }
 }
 
-fn seconds(count: u64) -> Option<ExpiresIn> {
+fn parse_expires_in(count: u64) -> Option<ExpiresIn> {
     ExpiresIn::seconds(count).ok()
 }
 
 /// Parses a value that may be missing. `None` if it is there and invalid.
-fn optional<T, U>(value: Option<T>, parse: impl FnOnce(T) -> Option<U>) -> Option<Option<U>> {
+fn parse_optional<T, U>(value: Option<T>, parse: impl FnOnce(T) -> Option<U>) -> Option<Option<U>> {
     value.map_or(Some(None), |value| parse(value).map(Some))
 }

@@ -16,10 +16,10 @@ use crate::store::StoreError;
 use crate::store::conflict::Cause;
 
 /// The records of the orders.
-const KEYS: [Key; 3] = [[1, 0], [1, 2], [3, 0]];
+const KEYS: [WireKey; 3] = [[1, 0], [1, 2], [3, 0]];
 
 /// The record of a stock take.
-const COUNTED: Key = [4, 0];
+const COUNTED: WireKey = [4, 0];
 
 #[test]
 fn forwarded_requests_round_trip_in_the_pinned_wire_format() {
@@ -41,8 +41,8 @@ fn forwarded_requests_round_trip_in_the_pinned_wire_format() {
 #[test]
 fn replies_to_forwarded_requests_round_trip_in_the_pinned_wire_format() {
     let request = &requests()[0];
-    let text_of = |verdict: JobResult| serde_json::to_string(&Reply::from(verdict)).unwrap();
-    let lines = Vec::from_iter(verdicts().into_iter().map(text_of));
+    let text_of = |result: JobResult| serde_json::to_string(&Reply::from(result)).unwrap();
+    let lines = Vec::from_iter(results().into_iter().map(text_of));
     assert_pinned("replies.txt", &lines);
 
     for text in lines {
@@ -51,7 +51,7 @@ fn replies_to_forwarded_requests_round_trip_in_the_pinned_wire_format() {
             reply,
             Reply::OtherFence(_) | Reply::Returned | Reply::Unknown
         );
-        let received = reply.verdict(request).map(text_of);
+        let received = reply.into_result(request).map(text_of);
         assert_eq!(received, is_decided.then_some(text));
     }
 }
@@ -82,7 +82,7 @@ fn requests_are_stored_in_the_pinned_format_and_their_retries_are_recognized() {
                 "{id}: {} {} of {:?}, reason {:?}, reference {:?}, asked {:?}",
                 entry.change.action.name(),
                 entry.change.quantity.get(),
-                of_key(entry.change.key),
+                encode_key(entry.change.key),
                 entry.note.reason.as_ref().map(Reason::as_str),
                 entry.note.reference.as_ref().map(Reference::as_str),
                 entry.note.asked,
@@ -194,9 +194,9 @@ fn baskets() -> Vec<Request> {
 }
 
 /// A verdict for every kind of reply.
-fn verdicts() -> Vec<JobResult> {
+fn results() -> Vec<JobResult> {
     let key = stock_key([1, 2]);
-    let records = vec![record((102, 11, [1, 2], [3, 4, 5], 6)).unwrap()];
+    let records = vec![decode_record((102, 11, [1, 2], [3, 4, 5], 6)).unwrap()];
     let request_id = RequestId::new("lock").unwrap();
     let done = |replayed, lost_lines| {
         let answer = Answer {
@@ -207,8 +207,8 @@ fn verdicts() -> Vec<JobResult> {
         Ok(FullAnswer { answer, lost_lines })
     };
     let lost = [Some(2), None].map(|quantity| LostLine { key, quantity });
-    let mut verdicts = vec![done(false, Vec::new()), done(true, lost.to_vec())];
-    verdicts.extend(shortages().map(|shortage| {
+    let mut results = vec![done(false, Vec::new()), done(true, lost.to_vec())];
+    results.extend(shortages().map(|shortage| {
         let rejected = Rejection::refused(key, shortage).at(1);
         Err(JobError::rejected(rejected, records.clone()))
     }));
@@ -217,13 +217,13 @@ fn verdicts() -> Vec<JobResult> {
         keys: vec![key],
     };
     let lost_commit = StoreError::Unknown(Box::new(Cause::RowChanged.into()));
-    verdicts.extend([
+    results.extend([
         Err(needs_rows),
         Err(JobError::OtherFence(8)),
         Err(Rejection::NotFound { key }.into()),
         Err(lost_commit.into()),
     ]);
-    verdicts
+    results
 }
 
 fn shortages() -> [Refusal; 4] {
@@ -285,11 +285,11 @@ fn line(variant: u64, warehouses: &[u64], count: u64) -> OrderLine {
     OrderLine::new(stock_key([variant, 0]), units(count)).warehouses(warehouse_ids)
 }
 
-fn row([variant, warehouse]: Key) -> StockRow {
+fn row([variant, warehouse]: WireKey) -> StockRow {
     let id = variant * 100 + warehouse;
     let levels = [100, 0, 0];
     StockRow {
-        record: record((id, variant + 10, [variant, warehouse], levels, 0)).unwrap(),
+        record: decode_record((id, variant + 10, [variant, warehouse], levels, 0)).unwrap(),
         fence: 0,
         held: Held::default(),
         pruned_version: 0,
@@ -297,8 +297,8 @@ fn row([variant, warehouse]: Key) -> StockRow {
     }
 }
 
-fn stock_key(numbers: Key) -> StockKey {
-    key(numbers).unwrap()
+fn stock_key(numbers: WireKey) -> StockKey {
+    decode_key(numbers).unwrap()
 }
 
 fn units(count: u64) -> Quantity {

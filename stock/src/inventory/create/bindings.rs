@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use super::new_record::Line;
+use super::new_record::CheckedLine;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::sku::Sku;
 use crate::inventory::error::{Error, ErrorKind};
@@ -20,7 +20,7 @@ pub(super) struct Bindings {
 impl Bindings {
     /// Reads the bindings from the database, never from a cache. Adds those of lines with both a
     /// SKU and a variant.
-    pub(super) async fn read(store: &Store, lines: &[Line]) -> Result<Self, Error> {
+    pub(super) async fn read(store: &Store, lines: &[CheckedLine]) -> Result<Self, Error> {
         let with_sku = || lines.iter().filter(|line| line.sku.is_some());
         let mut skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
         // Sort the SKUs, so that the database reads each page of its index only once.
@@ -28,23 +28,23 @@ impl Bindings {
         let variant_ids: Vec<_> = with_sku().filter_map(|line| line.variant_id).collect();
         let mut bindings = Self::default();
         for binding in store.bindings_of_variants(&variant_ids).await? {
-            bindings.know(binding);
+            bindings.remember(binding);
         }
         for (sku, present) in store.bindings_of_skus(&skus).await? {
             bindings.variants.insert(sku, present.variant_id);
-            bindings.know(present);
+            bindings.remember(present);
         }
         for (index, line) in lines.iter().enumerate() {
             if let (Some(sku), Some(variant_id)) = (&line.sku, line.variant_id) {
                 let bound = bindings.bind(sku, variant_id);
-                bound.map_err(|error| error.at(index))?;
+                bound.map_err(|error| error.at_index(index))?;
             }
         }
         Ok(bindings)
     }
 
     /// How many SKUs of these lines have no variant yet.
-    pub(super) fn unbound(&self, lines: &[Line]) -> usize {
+    pub(super) fn count_unbound(&self, lines: &[CheckedLine]) -> usize {
         let skus = lines.iter().filter_map(|line| line.sku.as_ref());
         let unbound = skus.filter(|sku| !self.variants.contains_key(*sku));
         unbound.collect::<HashSet<_>>().len()
@@ -52,9 +52,9 @@ impl Bindings {
 
     /// The key of each line. SKUs without a variant take one of the `free` ids, which has enough
     /// for all of them.
-    pub(super) fn keys(
+    pub(super) fn assign_keys(
         &mut self,
-        lines: &[Line],
+        lines: &[CheckedLine],
         free: Range<u64>,
     ) -> Result<Vec<StockKey>, Error> {
         let mut next = free.start;
@@ -99,14 +99,14 @@ impl Bindings {
                 let sku = sku.clone();
                 let binding = Binding { sku, variant_id };
                 self.new.push(binding.clone());
-                self.know(binding);
+                self.remember(binding);
                 return Ok(());
             }
         };
         Err(ErrorKind::AlreadyBound { sku, variant_id }.into())
     }
 
-    fn know(&mut self, Binding { sku, variant_id }: Binding) {
+    fn remember(&mut self, Binding { sku, variant_id }: Binding) {
         self.variants.insert(sku.clone(), variant_id);
         self.skus.insert(variant_id, sku);
     }

@@ -56,11 +56,11 @@ impl NewRecord {
         self
     }
 
-    fn check(&self) -> Result<Line, Error> {
+    fn check(&self) -> Result<CheckedLine, Error> {
         if self.sku.is_none() && self.variant_id.is_none() {
             return Err(Error::invalid("a record needs `sku` or `variant_id`"));
         }
-        Ok(Line {
+        Ok(CheckedLine {
             sku: self.sku.as_deref().map(Sku::new).transpose()?,
             variant_id: self.variant_id.map(Id::new).transpose()?,
             warehouse_id: Id::new(self.warehouse_id)?,
@@ -77,7 +77,7 @@ impl<N: Into<RecordName>> From<(N, u64)> for NewRecord {
 }
 
 /// A checked [`NewRecord`].
-pub(super) struct Line {
+pub(super) struct CheckedLine {
     pub(super) sku: Option<Sku>,
     pub(super) variant_id: Option<Id>,
     pub(super) warehouse_id: Id,
@@ -86,9 +86,9 @@ pub(super) struct Line {
 }
 
 /// Checks everything that does not depend on the database.
-pub(super) fn check(records: &[NewRecord]) -> Result<Vec<Line>, Error> {
+pub(super) fn check_all(records: &[NewRecord]) -> Result<Vec<CheckedLine>, Error> {
     let lines = records.iter().enumerate();
     lines
-        .map(|(index, record)| record.check().map_err(|error| error.at(index)))
+        .map(|(index, record)| record.check().map_err(|error| error.at_index(index)))
         .collect()
 }

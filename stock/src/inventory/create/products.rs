@@ -2,20 +2,20 @@
 
 use std::collections::HashMap;
 
-use super::new_record::Line;
+use super::new_record::CheckedLine;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 
 /// The products that variants were given.
-pub(super) struct Products(HashMap<Id, Id>);
+pub(super) struct VariantProducts(HashMap<Id, Id>);
 
-impl Products {
+impl VariantProducts {
     /// Takes the first product of each variant: from its `stored` records, oldest first, or else
     /// from the lines.
     ///
     /// A product that is the variant's own id is only the default. So if the records of a variant
     /// disagree, a product that the shop has chosen wins.
-    pub(super) fn new(stored: &[StockRecord], lines: &[Line], keys: &[StockKey]) -> Self {
+    pub(super) fn new(stored: &[StockRecord], lines: &[CheckedLine], keys: &[StockKey]) -> Self {
         let stored = stored.iter().map(|record| (record.key, record.product_id));
         let named = keys.iter().zip(lines);
         let named = named.filter_map(|(key, line)| Some((*key, line.product_id?)));
@@ -28,7 +28,7 @@ impl Products {
         Self(products)
     }
 
-    pub(super) fn of(&self, variant_id: Id) -> Id {
+    pub(super) fn product_of(&self, variant_id: Id) -> Id {
         self.0.get(&variant_id).copied().unwrap_or(variant_id)
     }
 }

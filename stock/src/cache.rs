@@ -1,7 +1,7 @@
 //! Caches records in this process, and in a Redis that all instances share.
 //!
-//! The database is always right. A cached record has a version, and an older version never replaces
-//! a newer one:
+//! The database is the source of truth. A cached record has a version, and an older version never
+//! replaces a newer one:
 //!
 //! - **In Redis** a record is the hash `product_stock:{variant_id}:{warehouse_id}` with the fields
 //!   of the record, for 300 seconds. A script compares versions, writes the record and tells the
@@ -15,15 +15,15 @@
 //! [`Settings::patience`] at most. If many callers miss the same record, one of them reads it from
 //! the database.
 //!
-//! An instance that cannot reach Redis writes its records when it is back. Until then, or if it
-//! dies before, other instances may read the old version for twice [`Settings::ttl`]: once in
+//! An instance that cannot reach Redis writes its records once it has reconnected. Until then, or
+//! if it dies before, other instances may read the old version for twice [`Settings::ttl`]: once in
 //! Redis, and once in their process.
 //!
 //! **A restored database** has older versions than the cache. [`clear`] raises the generation,
 //! which the key `product_stock:generation` contains, and so does an instance that notices the
 //! loss. From then on records have the keys
 //! `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that no older record is found.
-//! Every read and write compares the generation. So the Redis must be a single server and no Redis
+//! Every read and write compares the generation. So Redis must be a single server, not a Redis
 //! Cluster.
 
 mod cached;
@@ -48,8 +48,8 @@ use crate::redis_address::RedisAddress;
 pub struct Settings {
     /// The Redis that all instances share; none unless set.
     pub redis: Option<RedisAddress>,
-    /// The name of the database. The cache warns if this Redis has the records of another one;
-    /// never unless set.
+    /// The name of the database. If it is set, the cache warns when this Redis holds the records
+    /// of another database.
     pub database: Option<String>,
     /// How many records are kept in this process; 100,000 unless set.
     pub capacity: u64,

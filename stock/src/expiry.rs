@@ -1,14 +1,14 @@
 //! Unlocks the units of expired holds.
 //!
-//! One instance at a time does so, under a named lock of the database, so this works without lock
-//! nodes. The lock only saves work.
+//! Only one instance does this at a time. It holds a named lock in the database, so no lock nodes
+//! are needed. That lock only avoids duplicate work.
 //!
-//! The holds of an order that have the same time, as those of one lock do, expire together in one
-//! request. It is rejected if one of them has changed since it was listed. So a hold cannot expire
-//! twice, and not after it was paid or prolonged.
+//! An order's holds with the same expiry time, such as those from one lock, expire together in one
+//! request. The request is rejected if any of them has changed since it was listed, so a hold
+//! cannot expire twice, or after it was paid or extended.
 //!
-//! Clients come first: the holds of a record share a transaction, few such transactions run at a
-//! time, and a record that fails is left for the next pass.
+//! To leave room for client requests, the holds of a record share a transaction, few such
+//! transactions run at a time, and a record that fails is left for the next pass.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::convert::Infallible;
@@ -27,7 +27,7 @@ use crate::error_chain::chain;
 use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
 
-/// A pass uses one in so many of the connections for writes, and at least one.
+/// A pass uses the number of write connections divided by this, but at least one.
 const WRITE_CONNECTION_DIVISOR: usize = 4;
 
 /// Unlocks expired holds through a repository.
@@ -46,7 +46,7 @@ pub struct HoldExpiry {
 pub struct ExpiryReport {
     /// Holds that were unlocked.
     pub expired: u64,
-    /// Holds that were paid, prolonged or unlocked by another instance meanwhile.
+    /// Holds that were paid, extended or unlocked by another instance meanwhile.
     pub changed: u64,
     /// Holds that could not be unlocked. The next pass tries again.
     pub failed: u64,
@@ -158,7 +158,7 @@ impl HoldExpiry {
     }
 }
 
-/// Makes a job for the holds of each order and time.
+/// Groups the holds by order and expiry time, and makes a job for each group.
 fn expiry_jobs(mut holds: Vec<Hold>) -> Vec<Job> {
     holds.sort_by_cached_key(|hold| (hold.ends_at(), hold.order_id.clone(), hold.key));
     holds
@@ -169,7 +169,8 @@ fn expiry_jobs(mut holds: Vec<Hold>) -> Vec<Job> {
         .collect()
 }
 
-/// Splits jobs into transactions. A job goes with that one of its records which most jobs have.
+/// Groups jobs into one transaction per record. A job with several records is grouped under the one
+/// that appears in the most jobs.
 fn group_by_record(jobs: Vec<Job>) -> Vec<Vec<Job>> {
     let mut uses = HashMap::<StockKey, usize>::new();
     for key in jobs.iter().flat_map(|job| &job.keys) {
@@ -183,7 +184,8 @@ fn group_by_record(jobs: Vec<Job>) -> Vec<Vec<Job>> {
     records.into_values().collect()
 }
 
-/// Whether a job has failed that had the same records, or only one of them.
+/// Whether an earlier job failed that had either the same records as `job`, or just a single one of
+/// them.
 fn uses_failed_records(failed: &HashSet<Vec<StockKey>>, job: &Job) -> bool {
     failed.contains(&job.keys) || job.keys.chunks(1).any(|key| failed.contains(key))
 }

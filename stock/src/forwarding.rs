@@ -7,8 +7,8 @@
 //! buyer ─► instance A ─┘
 //! ```
 //!
-//! - `sender`: where a job runs. `busy` says which records count, and `election` who the writer is
-//! - `fence`: what stops the requests at a writer that has fallen silent
+//! - `sender`: decides where a job runs. `busy` tracks busy records; `election` finds the writer
+//! - `fence`: keeps an unresponsive writer from committing forwarded requests late
 //! - `peer`, `connection`: the messages to the writer
 //! - `receiver`: the writer's side
 //! - `wire`: the format of messages
@@ -93,8 +93,8 @@ impl Forwarding {
         })
     }
 
-    /// Stops being the writer, because the instance shuts down. It still forwards to the next
-    /// writer.
+    /// Steps down as the writer because the instance is shutting down. The instance can still
+    /// forward requests to the next writer.
     pub(crate) fn leave(&self) {
         self.member.leave();
         self.election.resign();

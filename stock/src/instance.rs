@@ -59,13 +59,14 @@ impl Instance {
     /// # Errors
     ///
     /// [`SettingsError`](crate::settings::SettingsError) for settings that contradict each other,
-    /// and for other lock nodes than those of the other instances. Otherwise the error names the
-    /// server that does not respond, and the cause. All parts are closed again.
+    /// or for lock nodes that differ from those of the other instances. Otherwise the error names
+    /// the server that does not respond, and the cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
         Self::open_with(&Config::of(settings, mode)?).await
     }
 
-    /// Opens all parts of a configuration, of which [`Settings`] are a frozen view.
+    /// Like [`open`](Self::open), but takes the internal [`Config`], which can gain fields that the
+    /// public [`Settings`] cannot.
     pub(crate) async fn open_with(config: &Config) -> anyhow::Result<Self> {
         failpoint::plant();
         let locks = Locks::new(config)?;
@@ -175,12 +176,12 @@ impl Instance {
         }
     }
 
-    /// What the instance was opened with.
+    /// The configuration that the instance was opened with.
     pub(crate) fn config(&self) -> &Config {
         &self.config
     }
 
-    /// What is behind the cache.
+    /// The router, which sits between the cache and the repository.
     pub(crate) fn router(&self) -> &Router {
         &self.router
     }

@@ -57,14 +57,14 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The stock of a shop: creates, reads and changes records. Needs a Tokio runtime.
 ///
-/// Clones are cheap, and share connections and caches. Any number of processes may use one
-/// database, also beside `stock serve`. Expired holds are unlocked in the background, until the
-/// last clone is dropped or closed.
+/// Clones are cheap, and share connections and caches. Any number of processes may share a
+/// database, even while `stock serve` is running. Expired holds are unlocked in the background,
+/// until the last clone is dropped or closed.
 #[derive(Debug, Clone)]
 pub struct Inventory {
     instance: Arc<Instance>,
     skus: Arc<SkuCache>,
-    /// Set if the instance belongs to this inventory alone.
+    /// `Some` if this inventory owns the instance, and so has to stop its background tasks.
     _stop_on_drop: Option<Arc<StopBackgroundOnDrop>>,
 }
 
@@ -79,7 +79,8 @@ impl Drop for StopBackgroundOnDrop {
 }
 
 impl Inventory {
-    /// Begins to open the database at this URL: `sqlite:shop.db`, `mysql://…` or `mariadb://…`.
+    /// Returns a builder that opens the database at this URL: `sqlite:shop.db`, `mysql://…` or
+    /// `mariadb://…`.
     pub fn builder(database_url: &str) -> InventoryBuilder {
         InventoryBuilder::new(database_url)
     }
@@ -89,7 +90,7 @@ impl Inventory {
         Ok(self.read(name).await?.record)
     }
 
-    /// Like [`get`](Self::get), and says which cache level had the record.
+    /// Like [`get`](Self::get), but also reports which cache level had the record.
     pub async fn read(&self, name: impl Into<RecordName>) -> Result<Read, Error> {
         let key = self.key(name).await?;
         Ok(self.repository().read(key).await?)

@@ -41,7 +41,7 @@
 //! | book deliveries and losses | [`Inventory::add`], [`Inventory::remove`] | [`Adjustment`](inventory::Adjustment) |
 //! | apply any operations together | [`Inventory::apply`] | [`Answer`](domain::unit_of_work::Answer) |
 //! | list records, changes and holds | [`Inventory::list`], [`Inventory::log`], [`Inventory::open_holds`] | [`Page`](store::Page) |
-//! | tell a sold-out article from an outage | [`Error::code`] | [`Code`](domain::code::Code) |
+//! | tell a sold-out item from an outage | [`Error::code`] | [`Code`](domain::code::Code) |
 //!
 //! The database keeps the stock correct: every transaction locks the row, and updates it only if
 //! its version is unchanged. So a failed lock node costs a retry, and never a unit.

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-/// Requests are allocated on one thread and freed on another, which costs the system's allocator
-/// much more time.
+/// Requests are allocated on one thread and freed on another, which mimalloc handles much faster
+/// than the system allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,5 +1,5 @@
-//! TLS to an instance whose certificate is known. The connection uses an address, which no
-//! certificate names.
+//! TLS with a pinned certificate. Instances are reached by an address that their certificates do
+//! not list, so the client checks the fingerprint instead of the name.
 
 use std::sync::Arc;
 

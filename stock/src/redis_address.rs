@@ -20,8 +20,8 @@ pub struct RedisAddress {
     pub tls: bool,
 }
 
-/// Whether a text is only a name or an address. People write whole URLs there, whose passwords
-/// messages would show.
+/// Whether `host` is just a host name or an IP address. Users sometimes enter a whole URL, whose
+/// password would then show up in messages.
 pub(crate) fn is_bare_host(host: &str) -> bool {
     !host.contains(['/', '@', ' ']) && host.matches(':').count() != 1
 }

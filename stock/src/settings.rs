@@ -1,7 +1,8 @@
 //! All settings. Each is a flag and an environment variable.
 //!
-//! Values that may contain a password are plain text for clap, because clap quotes invalid values
-//! in its errors. [`Settings::check`] checks them after parsing, and masks them in its own errors.
+//! Values that may contain a password are passed through clap unvalidated, because clap quotes
+//! invalid values in its errors. [`Settings::check`] checks them after parsing, and masks them in
+//! its own errors.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -49,7 +50,7 @@ use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 /// The default database.
 pub const DEFAULT_DATABASE: &str = "sqlite:stock.db";
 
-/// The time of leases, unless `STOCK_LOCK_TTL` sets another one for `stock serve`.
+/// The default TTL of leases. `STOCK_LOCK_TTL` overrides it for `stock serve`.
 pub const LEASE: Duration = crate::timing::LEASE;
 
 /// The minimum length of the token if other machines can connect.
@@ -275,7 +276,7 @@ impl Settings {
         }
     }
 
-    /// Checks that the service needs a long enough token if other machines can connect.
+    /// Checks that a long enough token is set if other machines can connect.
     pub fn check_exposure(&self) -> Result<(), SettingsError> {
         let problem = match self.api_token.as_ref().map(|token| token.reveal().len()) {
             _ if self.bind.ip().is_loopback() => return Ok(()),

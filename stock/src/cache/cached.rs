@@ -26,7 +26,8 @@ use crate::store::{Creation, Store};
 /// cached and have expired during the read, and the old one must not take its place.
 pub(super) const SLOW_READ_THRESHOLD: Duration = Duration::from_secs(5);
 
-/// After this time, a transaction with an unknown outcome has ended.
+/// How long to wait before invalidating records a second time. By then, a transaction with an
+/// unknown outcome has either committed or rolled back.
 const SECOND_INVALIDATION_DELAY: Duration = Duration::from_secs(30);
 
 /// A repository with a cache: a read of one record tries this process, then Redis, then the
@@ -111,7 +112,7 @@ impl Cached {
         self.shared.clear_everywhere();
     }
 
-    /// How often the cache was cleared.
+    /// How many times the cache has been cleared.
     pub(crate) fn clear_count(&self) -> u64 {
         self.shared.local.clear_count()
     }
@@ -183,7 +184,7 @@ impl Cached {
         })
     }
 
-    /// Runs a job, and caches what its verdict shows.
+    /// Runs a job, and updates the cache from its result.
     async fn run_and_cache(self, job: Job) -> JobResult {
         let stamp = self.shared.local.stamp();
         let keys = job.keys.clone();
@@ -202,7 +203,8 @@ impl Cached {
         results
     }
 
-    /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
+    /// Caches the records in a job's result, or invalidates the job's records if its outcome is
+    /// unknown.
     async fn update_from_result(&self, result: &JobResult, keys: Vec<StockKey>, stamp: ReadStamp) {
         match result {
             // The request was a retry, so its response repeats the records of the first response,
@@ -235,7 +237,7 @@ impl Cached {
         }
     }
 
-    /// Notes that a caller was shown this version of a record. Later reads return no older one.
+    /// Records that a caller has seen this version, so that later reads never return an older one.
     pub(crate) fn note_version(&self, key: StockKey, version: u64) {
         self.shared.local.raise_min_version(key, version);
     }
@@ -253,11 +255,11 @@ impl Cached {
         self.shared.single_flight.stop_sharing(record.key);
     }
 
-    /// Caches the records that a rejection has seen, so that a read after "sold out" does not show
-    /// units.
+    /// Caches the records that came with a rejection, so that a read after "sold out" does not show
+    /// available units.
     ///
-    /// Records that the cache already has are skipped. So the buyers of a sold-out article cause no
-    /// writes to Redis.
+    /// Records that the cache already has are skipped, so that requests for a sold-out item cause
+    /// no writes to Redis.
     fn cache_if_changed(&self, records: &[StockRecord], stamp: ReadStamp) {
         for record in records {
             if self.shared.local.get(record.key) != Some(*record) {

@@ -1,4 +1,5 @@
-//! The cache level in this process: records, and for each the smallest version that may be kept.
+//! The in-process cache level. Along with each record, it tracks the minimum version that may be
+//! cached.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -14,15 +15,15 @@ use crate::domain::record::StockRecord;
 #[derive(Debug)]
 pub(super) struct LocalLevel {
     entries: Mutex<Cache<StockKey, Entry>>,
-    /// How often messages from other instances began or ceased to arrive, or the cache was
-    /// cleared. Records from before the last reset are not used.
+    /// Incremented whenever the subscription to other instances starts or stops, and whenever the
+    /// cache is cleared. Records that were cached before the latest reset are ignored.
     reset_count: AtomicU64,
-    /// How often the cache was cleared. Then the known versions are invalid too.
+    /// Incremented whenever the cache is cleared, which also invalidates the minimum versions.
     clear_count: AtomicU64,
-    /// Whether messages from other instances arrive.
+    /// Whether this instance is receiving cache updates from other instances.
     is_subscribed: AtomicBool,
     ttl: Duration,
-    /// How long a record is kept while no messages arrive.
+    /// The TTL of records while this instance is not receiving updates.
     short_ttl: Duration,
 }
 
@@ -40,7 +41,8 @@ struct Entry {
     version_expires: Instant,
 }
 
-/// Taken before a record is read. The record is kept only if the cache was not reset since.
+/// A snapshot of the cache's counters, taken before a read. The record that is read is used only if
+/// the cache has not been reset since.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReadStamp {
     reset_count: u64,
@@ -62,7 +64,7 @@ impl LocalLevel {
         }
     }
 
-    /// Returns a stamp for a read or a change that begins now.
+    /// Returns a stamp for a read or a change that starts now.
     pub(super) fn stamp(&self) -> ReadStamp {
         // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new
         // `resets` then has the new values of the other fields too.
@@ -74,7 +76,7 @@ impl LocalLevel {
         }
     }
 
-    /// Returns the record, if it is here and may be used.
+    /// Returns the cached record, unless it has expired or predates the latest reset.
     pub(super) fn get(&self, key: StockKey) -> Option<StockRecord> {
         let entry = self.entry(key)?;
         let is_valid = entry.reset_count == self.reset_count.load(Ordering::SeqCst)
@@ -87,7 +89,7 @@ impl LocalLevel {
         self.entry(key).map_or(0, |entry| entry.min_version)
     }
 
-    /// Keeps a record, unless there is a newer version.
+    /// Caches a record, unless a newer version is known.
     pub(super) fn put(&self, record: StockRecord, stamp: ReadStamp) {
         let now = Instant::now();
         let record_expires = now
@@ -141,8 +143,8 @@ impl LocalLevel {
         unexpired_entry(&self.entries.lock(), key, Instant::now())
     }
 
-    /// Starts or stops the use of messages from other instances. Changes may have been missed, so
-    /// all records are dropped.
+    /// Records whether this instance is receiving updates from other instances. If that changes,
+    /// updates may have been missed, so all records are dropped.
     pub(super) fn set_subscribed(&self, is_subscribed: bool) {
         if self.is_subscribed.swap(is_subscribed, Ordering::SeqCst) != is_subscribed {
             self.reset_count.fetch_add(1, Ordering::SeqCst);

@@ -1,7 +1,7 @@
 //! The records that wait to be written to Redis.
 //!
-//! A record's time in Redis counts from when it began to wait here. So an instance that was cut off
-//! cannot bring back an old version after the newer one has expired.
+//! A record's TTL in Redis starts when its write is queued here. That way, an instance that was
+//! disconnected cannot bring back an old version after the newer one has expired.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -12,13 +12,14 @@ use super::redis::PendingWrite;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 
-/// How many writes may wait. Further records are not written to Redis, which is cleared instead.
+/// The maximum number of queued writes. Further writes are dropped, and the cache in Redis is
+/// cleared instead.
 const MAX_PENDING_WRITES: usize = 100_000;
 
 /// The writes that wait for Redis, one for each record.
 #[derive(Debug)]
 pub(super) struct PendingWrites {
-    /// Receivers are woken only by the first write that arrives, and by the last one that leaves.
+    /// Receivers are woken only when the map becomes empty or stops being empty.
     writes: watch::Sender<HashMap<StockKey, PendingWrite>>,
     ttl: Duration,
 }
@@ -31,7 +32,8 @@ impl PendingWrites {
         }
     }
 
-    /// Adds a write, unless a newer one waits. False if too many wait.
+    /// Queues a write, unless a newer version is already queued. Returns false if the queue is
+    /// full.
     pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
         let mut has_room = true;
         self.modify(|writes| {
@@ -59,7 +61,7 @@ impl PendingWrites {
         has_room
     }
 
-    /// Waits for writes. Returns up to `limit` of them.
+    /// Waits until writes are queued, and returns up to `limit` of them without removing them.
     pub(super) async fn next_batch(&self, limit: usize) -> Vec<PendingWrite> {
         let mut writes = self.writes.subscribe();
         let writes = writes.wait_for(|writes| !writes.is_empty()).await;
@@ -67,7 +69,7 @@ impl PendingWrites {
         batch.unwrap_or_default()
     }
 
-    /// Removes writes that are done. One that was replaced since stays.
+    /// Removes completed writes from the queue, except those that a newer write has since replaced.
     pub(super) fn remove_done(&self, done: &[PendingWrite]) {
         self.modify(|writes| {
             for write in done {
@@ -78,7 +80,7 @@ impl PendingWrites {
         });
     }
 
-    /// Whether a write waits that will replace this record in Redis.
+    /// Whether a queued write will replace this record in Redis.
     pub(super) fn will_replace(&self, record: &StockRecord) -> bool {
         let waiting = self.writes.borrow().get(&record.key).copied();
         waiting.is_some_and(|write| write.record.is_none_or(|new| new.version > record.version))

@@ -16,7 +16,8 @@ use crate::redis::connection::{Connection, DATABASE_ADDRESS_KEY, DATABASE_IDENTI
 use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::redis_address::RedisAddress;
 
-/// The key of the number of cache clearings. It does not expire.
+/// The key that holds the generation, which counts how often the cache was cleared. It never
+/// expires.
 const GENERATION_KEY: &str = "product_stock:generation";
 
 static PUT_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
@@ -26,20 +27,20 @@ static HEARTBEAT_SCRIPT: LazyLock<Script> =
 /// The SCAN pattern for the cached records of all generations. It does not match resident records.
 const RECORD_KEY_PATTERN: &str = "product_stock:[g0-9]*:[0-9]*";
 
-/// How many keys the server checks in one step.
+/// The `COUNT` argument of each `SCAN` call.
 const KEYS_PER_SCAN: u32 = 1_000;
 
-/// How long the server may take for a step.
+/// The timeout for each command while clearing the cache.
 const CLEAR_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A record for Redis.
+/// A queued write of one record to Redis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PendingWrite {
     pub(super) key: StockKey,
     /// `None` removes the record, because the outcome of its last change is unknown.
     pub(super) record: Option<StockRecord>,
-    /// When the record expires in Redis: one ttl after the write was queued. So it cannot outlive
-    /// a newer version.
+    /// When the record expires in Redis: one ttl after the write was queued, so that it cannot
+    /// outlive a newer version.
     pub(super) expires: Instant,
 }
 
@@ -75,13 +76,13 @@ impl RedisLevel {
         *self.connection.write() = connection;
     }
 
-    /// Remembers a generation. True if it is a new one.
+    /// Switches to `generation` if it is newer than the current one, and returns whether it was.
     pub(super) fn adopt_generation(&self, generation: u64) -> bool {
         self.generation.fetch_max(generation, Ordering::SeqCst) < generation
     }
 
-    /// Reads the generation of Redis and these records. Returns `None` without a response in time.
-    /// Then reads skip Redis until the next heartbeat succeeds.
+    /// Reads the current generation and these records from Redis. Returns `None` if Redis does not
+    /// respond in time, after which reads skip Redis until the next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
         let mut connection = self.connection.read().clone()?;
         let generation = self.generation.load(Ordering::SeqCst);
@@ -109,8 +110,9 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
-    /// Writes records, or removes those whose version is unknown. Returns how many were older than
-    /// those in Redis. `None` if Redis has another generation: then nothing was written.
+    /// Writes records, or removes those whose version is unknown. Returns how many were skipped
+    /// because Redis has a newer version. Returns `None` without writing anything if Redis is on a
+    /// different generation.
     pub(super) async fn write(
         &self,
         connection: &mut MultiplexedConnection,
@@ -142,7 +144,8 @@ impl RedisLevel {
         Ok(u64::try_from(older).ok())
     }
 
-    /// Begins a new generation, and tells all instances. The records of older ones expire.
+    /// Starts a new generation, and notifies all instances. The records of older generations are
+    /// left to expire.
     pub(super) async fn start_next_generation(
         &self,
         connection: &mut MultiplexedConnection,
@@ -169,7 +172,7 @@ impl RedisLevel {
     }
 }
 
-/// Begins a new generation, and removes the records of older ones. Returns the new generation and
+/// Starts a new generation, and removes the records of older ones. Returns the new generation and
 /// the number of removed records. Instances drop their own records after a message or the next
 /// heartbeat.
 ///
@@ -220,7 +223,7 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     }
 }
 
-/// The key of a record.
+/// Returns the Redis key of a record in the given generation.
 fn record_key(generation: u64, key: StockKey) -> String {
     let StockKey {
         variant_id,

@@ -1,5 +1,5 @@
-//! The task of a cache: it connects to Redis, receives messages from other instances, and writes
-//! committed records.
+//! The cache's background task, which connects to Redis, receives messages from other instances,
+//! and writes committed records.
 //!
 //! Messages and commands share one connection. So if Redis responds to a heartbeat, the messages of
 //! other instances arrive too. The heartbeat writes a key, because a Redis that rejects writes does
@@ -20,7 +20,7 @@ use super::shared::Shared;
 use crate::redis::connection::{Connection, Failures};
 use crate::redis_address::RedisAddress;
 
-/// Time limit for connecting, and for responses that no reader waits for.
+/// The timeout for connecting and for background commands. Reads have their own timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A session that lasts this long resets the count of connection failures.
@@ -29,7 +29,7 @@ const STABLE_SESSION_THRESHOLD: Duration = Duration::from_secs(10);
 /// How many records are written in one call.
 const MAX_WRITES_PER_CALL: usize = 256;
 
-/// Keeps the cache connected, for ever.
+/// Keeps the cache connected to Redis, reconnecting after each failure.
 ///
 /// # Errors
 ///
@@ -52,7 +52,7 @@ pub(super) async fn run(
     }
 }
 
-/// Connects, and works until something fails.
+/// Connects, then sends heartbeats and queued writes until an error occurs.
 async fn run_session(
     shared: &Arc<Shared>,
     info: &ConnectionInfo,
@@ -93,7 +93,7 @@ async fn send_heartbeats(
     }
 }
 
-/// Writes committed records.
+/// Sends the queued writes to Redis in batches.
 async fn write_pending(
     shared: &Shared,
     mut connection: MultiplexedConnection,

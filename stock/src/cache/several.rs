@@ -9,7 +9,7 @@ use crate::domain::record::{StockRecord, StockRow};
 use crate::repository::error::RepositoryError;
 use crate::repository::{Level, StockRepository as _};
 
-/// The records that were found beyond this process.
+/// The records that were fetched from Redis and from the database.
 pub(super) struct FetchedRecords {
     pub(super) from_redis: Vec<StockRecord>,
     pub(super) from_database: Vec<StockRow>,
@@ -80,7 +80,7 @@ impl Cached {
             }
             self.shared.local.put(row.record, stamp);
             // Make later reads of this record start a new query instead of sharing one in flight.
-            // That query may have begun before the record was created, and would return "not
+            // That query may have started before the record was created, and would return "not
             // found".
             self.shared.single_flight.stop_sharing(row.record.key);
             if is_recent {

@@ -1,4 +1,4 @@
-//! The state of a cache, which its callers and its Redis task change.
+//! The state shared between a cache's callers and its Redis task.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -23,12 +23,14 @@ pub(super) struct Shared {
     /// False if no Redis is configured.
     pub(super) has_redis: bool,
     pub(super) pending: PendingWrites,
-    /// How many writes were dropped since the other instances were last told so.
+    /// How many writes were dropped from the full queue since the other instances were last told
+    /// to clear their caches.
     pub(super) dropped_writes: AtomicU64,
-    /// How often the database may have lost changes since the other instances were last told so.
+    /// How many times the database may have lost changes since the other instances were last told
+    /// to clear their caches.
     pub(super) data_losses: AtomicU64,
     pub(super) single_flight: SingleFlight,
-    /// Reads by the level that has served them.
+    /// Counts reads, indexed by the level that served them.
     pub(super) reads: [Counter; 3],
     is_connected: watch::Sender<bool>,
 }
@@ -73,7 +75,7 @@ impl Shared {
         gauge!("stock_cache_connected").set(f64::from(u8::from(is_connected)));
     }
 
-    /// Waits until messages from other instances arrive.
+    /// Waits until the cache is subscribed to updates from other instances.
     pub(super) async fn wait_until_connected(&self) {
         let _ = self
             .is_connected

@@ -1,4 +1,4 @@
-//! One read of the database for all callers that miss the same record at the same time.
+//! Lets concurrent callers that miss the same record share one database read.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ impl Default for SingleFlight {
 }
 
 impl SingleFlight {
-    /// Waits for the read of this record that is under way, or makes it with `fetch`.
+    /// Joins the read in flight for this record, or starts one with `fetch` if there is none.
     ///
     /// If the caller that reads is cancelled, one of the waiting callers reads instead.
     pub(super) async fn join(
@@ -44,7 +44,7 @@ impl SingleFlight {
             .clone()
     }
 
-    /// Later callers do not join a read that began before this call.
+    /// Stops sharing the read in flight for this record, so that later callers start a new one.
     pub(super) fn stop_sharing(&self, key: StockKey) {
         // Check for the key before removing it. Every change calls this method, and a lookup is
         // cheaper than a needless removal.

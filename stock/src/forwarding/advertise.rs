@@ -12,7 +12,7 @@ use crate::store::instances::Endpoint;
 
 const DEFAULT_REDIS_PORT: u16 = 6379;
 
-/// How this instance listens.
+/// What this instance knows about its own listener, from which it derives the address to advertise.
 #[derive(Debug, Clone)]
 pub(crate) struct Advertised {
     /// `STOCK_ADVERTISE`, if it is set.
@@ -42,8 +42,8 @@ impl Advertised {
         })
     }
 
-    /// The local address from which the database is reached. Other instances are probably in that
-    /// network too.
+    /// Returns the local address that has a route to the database, because other instances are
+    /// probably on that network too.
     ///
     /// A database behind a sidecar or a socket is reached over the loopback, although other
     /// instances may be on other machines. In that case, returns the local address from which a

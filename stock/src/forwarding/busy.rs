@@ -1,8 +1,8 @@
-//! Decides which requests go to the writer, from the recent requests of this instance. No I/O, no
-//! clock.
+//! Decides which requests go to the writer, based on this instance's recent requests. It does no
+//! I/O, and the caller passes in the time.
 //!
-//! A record is *busy* if several requests have named it within the last seconds. Requests with a
-//! busy record are forwarded. Other requests run locally, unless many baskets mix busy and quiet
+//! A record is *busy* if several requests have named it in the last few seconds. Requests with a
+//! busy record are forwarded. Other requests run locally, unless many requests mix busy and quiet
 //! records. The writer then locks quiet records too, so a local transaction would mostly wait for
 //! the writer's row locks.
 
@@ -14,10 +14,12 @@ use crate::domain::operation::StockKey;
 /// All counts are halved after this time.
 const COUNT_HALF_LIFE: Duration = Duration::from_secs(1);
 
-/// The count from which a record is busy. An order, its payment and a retry stay below it.
+/// The request count at which a record becomes busy. A single order with its payment and a retry
+/// stays below it.
 const BUSY_THRESHOLD: u32 = 4;
 
-/// Mixed baskets are common if one request in so many has both a busy record and a quiet one.
+/// A request is *mixed* if it has both a busy record and a quiet one. Once one in this many
+/// requests is mixed, requests for quiet records are forwarded too.
 const MIXED_SHARE_DIVISOR: u32 = 10;
 
 /// The counts of recent requests.

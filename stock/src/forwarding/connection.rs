@@ -15,7 +15,7 @@ use super::wire::{HELLO, JOBS, MAX_MESSAGE};
 use crate::pinned_tls;
 use crate::store::instances::Endpoint;
 
-/// Carries one message at a time. It is closed when it is dropped.
+/// An HTTP connection to the writer, which carries one message at a time and closes on drop.
 pub(super) struct Connection {
     http: SendRequest<Body>,
     address: String,

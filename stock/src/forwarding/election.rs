@@ -8,7 +8,7 @@
 //! a database cluster, and differs between shops that share lock nodes.
 //!
 //! The writer keeps its lease while it has work. It releases the lease when it is idle, at a
-//! shutdown, when it cannot commit, and when the number of the shop changes.
+//! shutdown, when it cannot commit, and when the shop number changes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -30,12 +30,12 @@ use crate::repository::RepositoryError;
 use crate::store::StoreError;
 use crate::timing::{ELECTION_INTERVAL, RESIGNATION};
 
-/// After this time without a request for a busy record, an instance releases the lease or forgets
-/// its holder.
+/// After this long without a request for a busy record, the writer releases its lease, and any
+/// other instance forgets who the writer is.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long the number of the shop is used before it is read again. A restore can change it, and
-/// instances with different numbers elect two writers.
+/// How long the shop number is cached. A database restore can change the number, and instances with
+/// different numbers would elect two writers.
 const SHOP_NUMBER_TTL: Duration = Duration::from_secs(2);
 
 /// The writer, as this instance knows it.
@@ -78,7 +78,7 @@ impl Election {
         self.work.notify_one();
     }
 
-    /// Gives up the lease if the verdict of a local transaction shows that this instance cannot
+    /// Gives up the lease if the result of a local transaction shows that this instance cannot
     /// commit.
     pub(super) fn resign_if_unable_to_commit(&self, result: &JobResult) {
         let cannot_commit = [
@@ -101,7 +101,7 @@ impl Election {
         self.resignation.notify_waiters();
     }
 
-    /// Takes part in elections, for ever.
+    /// Takes part in elections whenever there is work. Never returns.
     pub(super) async fn run(&self, member: Arc<Member>, redlock: Redlock) {
         member.registered.wait().await;
         let mut candidate = Candidate {
@@ -136,7 +136,7 @@ impl Election {
     }
 
     /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or
-    /// until the shop has another number.
+    /// until the shop number changes.
     async fn act_as_writer(&self, lease: Guard, candidate: &mut Candidate) {
         let member = candidate.member.clone();
         // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation
@@ -172,7 +172,7 @@ impl Election {
 enum ElectionResult {
     Won(Guard),
     Lost(Peer),
-    /// The lock nodes have no quorum, the vote was split, or the holder is no instance of this
+    /// The lock nodes have no quorum, the vote was split, or the holder is not registered in this
     /// database.
     Undecided,
 }
@@ -181,9 +181,10 @@ enum ElectionResult {
 struct Candidate {
     member: Arc<Member>,
     redlock: Redlock,
-    /// The number of the shop, and when it was read.
+    /// The shop number, and when it was read.
     shop: Option<(u64, Instant)>,
-    /// The latest other writer, with its connections.
+    /// The most recent writer other than this instance, kept so that its connections can be
+    /// reused.
     peer: Option<Peer>,
 }
 
@@ -224,7 +225,8 @@ impl Candidate {
         self.shop.map(|(number, _)| number)
     }
 
-    /// Resolves when the database has another number than the one in the name of the lease.
+    /// Completes when the shop number in the database no longer matches the one in the lease's
+    /// name.
     async fn until_shop_changes(&mut self) {
         let elected = self.known_shop();
         while self.known_shop() == elected {

@@ -1,13 +1,13 @@
-//! The sender's side of the forwarding fence, which stops requests that a silent writer may still
-//! have.
+//! The sender's side of the forwarding fence, which keeps an unresponsive writer from committing a
+//! forwarded request late.
 //!
 //! The fence is a counter in the database. A forwarded request carries its value, and commits only
 //! if the counter still has that value. A request without a response is *in doubt*: the sender
 //! raises the counter, and then runs it locally.
 //!
-//! An example: the writer freezes with an order for a sold-out article. After a second the sender
-//! rejects the order itself. Then a delivery arrives, and the writer wakes up. Without the fence it
-//! would now commit the rejected order.
+//! For example, the writer freezes while handling an order for a sold-out item. After a second the
+//! sender rejects the order itself. Then a delivery arrives, and the writer wakes up. Without the
+//! fence it would now commit the rejected order.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,15 +16,15 @@ use parking_lot::Mutex;
 use crate::failpoint::planted;
 use crate::store::{Store, StoreError};
 
-/// The most attempts to raise the fence. An attempt can conflict with the commits of another Galera
-/// node.
+/// How many times to try raising the fence. Retries are needed because an attempt can conflict with
+/// the commits of another Galera node.
 const MAX_RAISE_ATTEMPTS: u32 = 5;
 
-/// What a sender knows of the fence in the database.
+/// The sender's view of the fence in the database.
 #[derive(Debug, Default)]
 pub(super) struct Fence {
-    /// The latest value that a writer has reported. It may be outdated: then the writer returns
-    /// the request.
+    /// The latest value that a writer has reported. If it is outdated, the writer hands the
+    /// request back to the sender.
     value: AtomicU64,
     /// The largest fence value that a request in doubt carries. `None` once the fence has been
     /// raised above that value.
@@ -41,7 +41,7 @@ impl Fence {
         self.value.store(value, Ordering::Relaxed);
     }
 
-    /// Notes that a request with this value may still take effect.
+    /// Records that a request with this fence value got no response, and so may still be committed.
     pub(super) fn mark_in_doubt(&self, value: u64) {
         if !planted("forwarding-fence-skipped") {
             let mut in_doubt = self.in_doubt.lock();

@@ -1,20 +1,21 @@
 //! How an instance proves who it is.
 //!
-//! Each start makes a key pair. The public key is the name of the instance, in the writer's lease
-//! and in the database. So instances authenticate each other through the database: only a program
-//! that may write to it can register a key. A reader of the database learns no secret.
+//! An instance generates a key pair each time it starts. The public key serves as its name, both in
+//! the writer's lease and in the database. Instances therefore authenticate each other through the
+//! database: only a program with write access can register a key, and read access reveals no
+//! secret.
 //!
-//! The database has each key with the address of its instance, so a forged lease can lead only to a
-//! registered address. Before a sender uses a connection, the writer signs the sender's challenge.
-//! With TLS, the sender accepts only the certificate whose fingerprint is in the writer's row. The
-//! names in the certificate do not matter.
+//! The database stores each key next to the address of its instance, so a forged lease can lead
+//! only to a registered address. Before a sender uses a connection, the writer signs the sender's
+//! challenge. With TLS, the sender accepts only the certificate whose fingerprint is in the
+//! writer's row. The names in the certificate do not matter.
 
 use std::sync::Arc;
 
 use ring::rand::SystemRandom;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
-/// The prefix of the owner of the writer's lease. The name of the instance follows.
+/// The owner text of the writer's lease is this prefix followed by the instance's name.
 pub(super) const LEASE_OWNER_PREFIX: &str = "stock-writer/";
 
 /// The key pair of this instance.
@@ -57,8 +58,8 @@ impl Identity {
 }
 
 impl Assertion<'_> {
-    /// The name of the instance that has [signed](Identity::sign) this assertion, if the signature
-    /// is valid.
+    /// Verifies the output of [`Identity::sign`] against this assertion, and returns the name of
+    /// the instance that signed it.
     pub(super) fn signer(self, signed: &str) -> Option<&str> {
         let (name, signature) = signed.split_once('.')?;
         let key = UnparsedPublicKey::new(&ED25519, hex::decode(name).ok()?);

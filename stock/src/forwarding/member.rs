@@ -1,4 +1,4 @@
-//! This instance, as the other instances know it from the database.
+//! Registers this instance in the database, where other instances look it up.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,10 +11,10 @@ use super::identity::Identity;
 use crate::instance::Config;
 use crate::store::Store;
 
-/// The pause between two renewals of this instance's row.
+/// How often this instance renews its row in the database.
 const REGISTRATION_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The pause after a registration has failed.
+/// How long to wait before retrying a failed registration.
 const REGISTRATION_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl Member {
         })
     }
 
-    /// Notes that the instance shuts down.
+    /// Marks the instance as shutting down.
     pub(super) fn leave(&self) {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
@@ -53,7 +53,7 @@ impl Member {
         self.is_leaving.load(Ordering::Relaxed)
     }
 
-    /// Ends the pause before the next renewal of this instance's row.
+    /// Wakes the registration task, so that it renews this instance's row immediately.
     pub(super) fn register_again_now(&self) {
         self.renewal.notify_one();
     }

@@ -1,7 +1,7 @@
-//! Sends jobs to the writer. Waiting jobs share a message.
+//! Sends jobs to the writer. Jobs that are waiting at the same time are batched into one message.
 //!
-//! A writer that does not respond in time is *passed over*: jobs return unsent at once, until the
-//! writer responds to an empty message on a new connection.
+//! A writer that does not respond in time is skipped: jobs are immediately returned unsent until
+//! the writer responds to an empty message on a new connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,13 +26,14 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// How many messages may be in flight. Each has a connection of its own.
 const MAX_MESSAGES_IN_FLIGHT: usize = 4;
 
-/// How long the second message in flight collects jobs. Each further one takes twice as long.
+/// How long to collect jobs before sending a message while one is already in flight. The delay
+/// doubles with each further message in flight.
 ///
 /// Without these pauses, the first few jobs after a response would take all connections. The others
 /// would wait here, and miss the writer's next transaction.
 const BASE_BATCHING_DELAY: Duration = Duration::from_millis(2);
 
-/// A message takes no further jobs once it has so many changes.
+/// No more jobs are added to a message once it contains this many changes.
 const MAX_CHANGES_PER_MESSAGE: usize = 1_000;
 
 /// The result of sending a job to the writer.
@@ -45,14 +46,15 @@ pub(super) enum Delivery {
     Unsent,
 }
 
-/// The handle of the task that talks to an instance. The task ends with the last clone.
+/// A handle to the task that sends jobs to another instance. The task ends when the last clone is
+/// dropped.
 #[derive(Debug, Clone)]
 pub(super) struct Peer {
     queue: mpsc::UnboundedSender<QueuedJob>,
     link: Arc<WriterLink>,
 }
 
-/// A job with its caller.
+/// A job that is waiting to be sent, and the channel on which its caller gets the result.
 struct QueuedJob {
     job: WireJob,
     changes: usize,
@@ -166,7 +168,7 @@ async fn send_queued_jobs(link: Arc<WriterLink>, mut arrivals: mpsc::UnboundedRe
     }
 }
 
-/// Takes the parcels for one message.
+/// Takes `first`, and as many other queued jobs as fit into one message.
 fn take_batch(
     first: QueuedJob,
     arrivals: &mut mpsc::UnboundedReceiver<QueuedJob>,
@@ -189,7 +191,7 @@ fn notify_callers(batch: Vec<QueuedJob>, delivery: fn() -> Delivery) {
 }
 
 impl WriterLink {
-    /// Sends one message, and tells each caller what has become of its job.
+    /// Sends one message, and gives each caller the result for its job.
     async fn deliver(
         self: Arc<Self>,
         idle: Option<Connection>,

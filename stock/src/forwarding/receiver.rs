@@ -1,9 +1,9 @@
 //! The writer's side: authenticates the sender, and runs the jobs of a message.
 //!
-//! The writer gives a job back if it cannot begin the job soon, because the other jobs of the
-//! message would wait too. It also gives back failures and rare rejections, which keeps the format
-//! of responses small. The sender then runs the job itself. The writer never forwards a job
-//! further.
+//! The writer hands a job back if it cannot start the job soon, because the other jobs in the
+//! message would have to wait too. It also hands back jobs that fail or get a rare rejection, which
+//! keeps the reply format small. The sender then runs the job itself. The writer never forwards a
+//! job again.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,10 +19,10 @@ use super::wire::{Reply, WireJob};
 use crate::engine::{Forwarded, Job};
 use crate::repository::StockRepository;
 
-/// How long a checked credential is accepted without the database.
+/// How long a verified credential is accepted before it is checked against the database again.
 const VERIFIED_CREDENTIAL_TTL: Duration = Duration::from_secs(60);
 
-/// Takes forwarded requests.
+/// Receives and runs the requests that other instances forward.
 pub(crate) struct Receiver {
     member: Arc<Member>,
     election: Arc<Election>,
@@ -115,7 +115,7 @@ fn parse_job(sent: WireJob) -> Option<Job> {
     Some(job)
 }
 
-/// Shows no credentials.
+/// Written by hand to keep the cached credentials out of the output.
 impl std::fmt::Debug for Receiver {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Receiver").finish_non_exhaustive()

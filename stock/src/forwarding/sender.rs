@@ -69,7 +69,7 @@ impl Sender {
 
     /// Sends the job to the writer. Returns `None` if the writer has not applied the job and never
     /// will, so that the caller can run it locally. If the outcome is unknown, raises the fence and
-    /// decides the job here.
+    /// resolves the job locally.
     async fn forward(&self, job: &Job, writer: &Peer) -> Option<JobResult> {
         let fence = self.fence.value();
         let left = self.request_timeout.saturating_sub(job.arrived.elapsed());
@@ -99,8 +99,9 @@ impl Sender {
         Some(Box::pin(self.resolve_in_doubt(job)).await)
     }
 
-    /// Decides a job that the writer may have applied. Once the fence is raised, the log has the
-    /// job or never will.
+    /// Finds out the result of a job that the writer may have applied. Once the fence is raised,
+    /// the writer can no longer commit the job, so running it locally either finds it in the log or
+    /// applies it.
     async fn resolve_in_doubt(&self, job: &Job) -> JobResult {
         let request_id = job.request.request_id.clone();
         let result = match self.fence.raise_if_in_doubt(self.store()).await {

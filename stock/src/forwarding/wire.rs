@@ -1,7 +1,7 @@
 //! The messages between instances, as JSON: a list of jobs, and a list with a reply to each.
 //!
-//! NOTE: instances of different versions meet during an upgrade. A change of these types needs a
-//! new version in the paths.
+//! NOTE: different versions exchange these messages during an upgrade, so any change to these types
+//! needs a new version in the paths.
 
 mod request;
 #[cfg(test)]
@@ -67,13 +67,14 @@ pub(super) enum Reply {
     NeedsRows(Vec<WireKey>),
     /// The forwarding fence has this value. The sender has to run the request itself.
     OtherFence(u64),
-    /// The sender has to run the request itself. So rare rejections and errors need no format here.
+    /// The sender has to run the request itself. This covers errors and rare rejections, so that
+    /// they need no wire format.
     Returned,
     /// The response to the writer's COMMIT was lost.
     Unknown,
 }
 
-/// The rejections that many buyers of a hot article get.
+/// The rejections that are common when many buyers compete for one item.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Shortage {
     Stock {
@@ -131,8 +132,8 @@ impl From<JobResult> for Reply {
 }
 
 impl Reply {
-    /// The verdict of this request. `None` if the writer has not decided it, or the reply is
-    /// damaged.
+    /// Converts the reply into the result of `request`. Returns `None` if the reply carries no
+    /// result or is malformed.
     pub(super) fn into_result(self, request: &Request) -> Option<JobResult> {
         let parsed = |records: Vec<WireRecord>| {
             records

@@ -1,4 +1,4 @@
-//! The jobs that an instance runs beside its requests.
+//! The background jobs of an instance.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,21 +17,22 @@ use crate::retention;
 use crate::store::Store;
 use crate::store::feed::Head;
 
-/// The pause between two moves of the feed's head.
+/// How often to advance the head of the change feed.
 const FEED_HEAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The pause between two checks of whether a host was chosen.
+/// How often to check whether the store has chosen a database host yet.
 const DATABASE_HOST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The pause after a failed check of the database.
+/// How long to wait before retrying after [`prepare_database`] fails.
 const PREPARE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// What the jobs work on.
+/// The state that the background jobs need.
 pub(super) struct BackgroundJobs {
     pub(super) config: Config,
     pub(super) repository: Arc<dyn StockRepository>,
     pub(super) cache: Option<Cached>,
-    /// False if the start could not check the database, because two hosts took writes.
+    /// False if the startup checks of the database were postponed, because two hosts accepted
+    /// writes.
     pub(super) is_prepared: bool,
 }
 
@@ -81,8 +82,8 @@ impl BackgroundJobs {
     }
 }
 
-/// Keeps the stored head up to date. So the first consumer of the feed does not have to read a long
-/// log, and a loss of changes is noticed without consumers.
+/// Keeps the stored head of the change feed up to date. This saves the first consumer from reading
+/// a long stretch of the log, and detects lost changes even when the feed has no consumers.
 async fn advance_feed_head(store: &Store) {
     let mut head = Head::default();
     while store.has_log_gaps() {

@@ -1,4 +1,5 @@
-//! The configuration of an instance. [`Settings`] and the builder of the library both become one.
+//! The configuration of an instance. It is built either from [`Settings`] or by the library's
+//! builder.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub(crate) struct Config {
     pub(crate) migrates: bool,
     pub(crate) repository: RepositoryKind,
     pub(crate) locks: LockSource,
-    /// The time of leases. A lock manager of the caller has its own.
+    /// The TTL of leases. Ignored if the caller supplies its own lock manager.
     pub(crate) lock_ttl: Duration,
     pub(crate) restart_guard: RestartGuard,
     pub(crate) redis: Option<RedisAddress>,
@@ -53,8 +54,8 @@ pub(crate) enum LockSource {
 }
 
 impl LockSource {
-    /// Lock nodes in this process are no use on a database server, which may have instances on
-    /// other machines.
+    /// Returns the source to use when no lock nodes are configured. A service on a database server
+    /// gets none, because in-process nodes cannot coordinate with instances on other machines.
     pub(crate) fn default_for(database: &DatabaseUrl, mode: Mode) -> Self {
         match (database, mode) {
             (DatabaseUrl::MySql(_), Mode::Service) => Self::None,
@@ -130,17 +131,18 @@ impl Config {
         Ok(config)
     }
 
-    /// Whether resident records have no Redis.
+    /// Whether the resident repository is selected, but no Redis is configured.
     pub(crate) fn lacks_redis(&self) -> bool {
         self.repository == RepositoryKind::Resident && self.redis.is_none()
     }
 
-    /// Whether resident records have no lock nodes.
+    /// Whether the resident repository is selected, but there are no lock nodes.
     pub(crate) fn lacks_lock_nodes(&self) -> bool {
         self.repository == RepositoryKind::Resident && matches!(self.locks, LockSource::None)
     }
 
-    /// The URLs of the lock nodes. Empty for nodes in this process, and for those of a caller.
+    /// The URLs of the lock nodes. Empty if the nodes are in-process, or if the caller supplied the
+    /// lock manager.
     pub(crate) fn node_urls(&self) -> Vec<String> {
         match &self.locks {
             LockSource::Servers(urls) => urls.iter().map(|url| url.reveal().to_owned()).collect(),

@@ -9,9 +9,9 @@ use super::mode::Mode;
 #[derive(Debug)]
 pub struct LocalNode {
     node: SimNode,
-    /// The connections to it, which the demo can break. `None` in a service.
+    /// The connections to the node, which the demo can break. `None` in a service.
     links: Option<Mutex<Vec<SimLink>>>,
-    /// The network of these connections, and of new ones.
+    /// The simulated network conditions, which apply to existing and future connections.
     network: Mutex<SimNetwork>,
 }
 
@@ -25,7 +25,7 @@ impl LocalNode {
         }
     }
 
-    /// Opens another connection to it.
+    /// Opens a new connection to the node.
     pub(super) fn connect(&self) -> SimNode {
         let Some(links) = &self.links else {
             return self.node.clone();
@@ -63,7 +63,7 @@ impl LocalNode {
         self.links().iter().for_each(SimLink::reset);
     }
 
-    /// Whether it runs.
+    /// Whether the node is running.
     pub fn is_up(&self) -> bool {
         self.node.is_up()
     }

@@ -15,8 +15,8 @@ use crate::store::LockNodes;
 /// The number of in-process nodes, if no URLs are set.
 const LOCAL_NODE_COUNT: usize = 5;
 
-/// The lease times in the demo. Restarted nodes vote again after about two seconds. With the usual
-/// ten seconds, only two nodes could fail in a sale.
+/// Short lease times for the demo, so that a restarted node votes again after about two seconds.
+/// With the usual ten seconds, only two nodes could fail during a sale.
 const DEMO_LEASE_TIMES: LeaseTimes = LeaseTimes {
     ttl: Duration::from_secs(1),
     max_ttl: Duration::from_secs(1),
@@ -33,7 +33,7 @@ pub struct Locks {
     lease: LeaseTimes,
 }
 
-/// The time of this instance's leases, and the longest lease that it expects of any instance.
+/// The TTL of this instance's leases, and the longest TTL that it expects any instance to use.
 #[derive(Debug, Clone, Copy)]
 struct LeaseTimes {
     ttl: Duration,
@@ -42,8 +42,8 @@ struct LeaseTimes {
 }
 
 impl LeaseTimes {
-    /// Other instances may have the default time, so a shorter `ttl` does not shorten `max_ttl`.
-    /// The lock nodes tell every instance of a longer one.
+    /// Keeps `max_ttl` at or above the default TTL, because other instances may still use the
+    /// default. If an instance uses a longer TTL, the others learn of it from the lock nodes.
     fn new(ttl: Duration) -> Self {
         let max_ttl = ttl.max(LEASE);
         Self { ttl, max_ttl }
@@ -95,7 +95,7 @@ impl Locks {
         Ok((build_manager(config, handles, self.lease)?, links))
     }
 
-    /// The lock manager of a program that uses this library.
+    /// Wraps a lock manager that the caller supplied.
     fn from_caller(redlock: Redlock) -> Self {
         Self {
             redlock,
@@ -105,8 +105,8 @@ impl Locks {
         }
     }
 
-    /// Makes a lock manager for each single node, to check it. A slow node then delays only its own
-    /// check.
+    /// Builds a separate lock manager for each node, for health checks, so that a slow node delays
+    /// only its own check.
     pub(crate) fn probes(&self, node_timeout: Duration) -> Vec<Redlock> {
         let builder = || self.lease.builder().node_timeout(node_timeout);
         let builder = || builder().restart_guard(RestartGuard::Off);
@@ -121,7 +121,7 @@ impl Locks {
     }
 }
 
-/// A lock manager on the configured servers, or on these in-process nodes.
+/// Builds a lock manager for the configured servers, or for the given in-process nodes.
 fn build_manager(
     config: &Config,
     local: Vec<SimNode>,
@@ -132,8 +132,8 @@ fn build_manager(
     for node in local {
         builder = builder.node(node);
     }
-    // A cluster hides its restarts, so the guard could never begin. The database keeps the stock
-    // correct without it.
+    // Turn the restart guard off for clusters. Their restarts cannot be detected, so it would never
+    // start. The database keeps the stock correct without it.
     let are_clusters = !urls.is_empty() && urls.iter().all(|url| scheme_ends_with(url, "+cluster"));
     let restart_guard = match config.restart_guard {
         RestartGuard::MaxTtl if are_clusters => RestartGuard::Off,
@@ -151,7 +151,8 @@ fn build_manager(
     })
 }
 
-/// Warns of a fixed restart guard that can end before a lease which the node has forgotten.
+/// Warns if a fixed restart guard could end while a lease that the restarted node has forgotten is
+/// still valid.
 fn warn_of_short_restart_guard(restart_guard: RestartGuard, ttl: Duration) {
     if let RestartGuard::For(restart_guard) = restart_guard
         && restart_guard <= ttl
@@ -166,7 +167,7 @@ fn warn_of_short_restart_guard(restart_guard: RestartGuard, ttl: Duration) {
     }
 }
 
-/// Whether the scheme of a URL ends like this.
+/// Whether the URL's scheme, in lower case, ends with `suffix`.
 fn scheme_ends_with(url: &str, suffix: &str) -> bool {
     let scheme = url.split("://").next().unwrap_or_default();
     scheme.to_ascii_lowercase().ends_with(suffix)
@@ -186,14 +187,14 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
     )
 }
 
-/// The same nodes as 0.1.3 has stored them. It has kept some passwords of clusters and Sentinels in
-/// the compared value.
+/// Like [`lock_nodes`], but in the form that version 0.1.3 stored, which still includes some
+/// cluster and Sentinel passwords.
 pub(super) fn legacy_lock_nodes(urls: &[String]) -> LockNodes {
     LockNodes::new(urls.iter().map(|url| strip_credentials(url)), LEASE)
 }
 
-/// Removes the logins from the URL of a cluster or of Sentinels. With several ports, it is no
-/// standard URL.
+/// Removes the credentials from a cluster or Sentinel URL. This is done by hand, because a URL with
+/// several ports does not parse as a standard URL.
 fn strip_multi_host_credentials(url: &str) -> String {
     let has_several_hosts = scheme_ends_with(url, "+cluster") || scheme_ends_with(url, "+sentinel");
     let Some((scheme, rest)) = url.split_once("://").filter(|_| has_several_hosts) else {

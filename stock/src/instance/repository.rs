@@ -65,7 +65,7 @@ impl UncachedRepository {
         }
     }
 
-    /// Finishes all requests. False if that takes longer than `within`.
+    /// Waits for all requests to finish. Returns false if that takes longer than `within`.
     pub(super) async fn close(&self, within: Duration) -> bool {
         match self {
             Self::RowLock(_) => true,

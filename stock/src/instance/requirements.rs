@@ -1,4 +1,4 @@
-//! What must hold before an instance starts: usable tables, and the lock nodes of the other
+//! The startup checks: the tables must be usable, and the lock nodes must match those of the other
 //! instances.
 
 use std::time::Duration;
@@ -50,15 +50,16 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
     }
 }
 
-/// Tells programs without the shared cache that it is in use.
+/// Records in the database that a shared cache is in use, so that programs without one can warn
+/// about it.
 pub(super) async fn note_shared_cache(store: &Store) {
     if let Err(error) = store.note_shared_cache().await {
         tracing::debug!(error = %chain(&error), "cannot record in the database that a shared cache is in use");
     }
 }
 
-/// Logs a warning if other instances have a shared cache, which will not hear of the changes of
-/// this one.
+/// Logs a warning if other instances use a shared cache, because that cache will miss this
+/// instance's changes.
 async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
     if matches!(
         store.has_shared_cache(SHARED_CACHE_NOTE_TTL).await,
@@ -73,7 +74,8 @@ async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
     }
 }
 
-/// Logs a warning if other instances take leases, which this one ignores.
+/// Logs a warning if other instances use lock nodes, because this instance has none and so ignores
+/// their leases.
 async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let agreed = store.agreed_lock_nodes().await;
     let agreed = agreed.with_context(|| format!("cannot query {database}"))?;

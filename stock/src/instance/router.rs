@@ -1,4 +1,4 @@
-//! The place in an instance's stack at which the service can send jobs to another instance.
+//! The layer of an instance's stack that lets the service forward jobs to another instance.
 
 use std::sync::{Arc, Weak};
 
@@ -12,7 +12,7 @@ use crate::store::Store;
 
 /// Passes jobs to the sender of a running service, and otherwise to the local repository.
 ///
-/// An instance opens before its service has an address, so the sender comes later.
+/// An instance opens before its service has an address, so the sender is attached later.
 #[derive(Debug)]
 pub(crate) struct Router {
     pub(crate) local: Arc<dyn StockRepository>,
@@ -25,7 +25,7 @@ impl Router {
         Self { local, sender }
     }
 
-    /// Passes later jobs to this sender, until it is dropped.
+    /// Routes all further jobs through `sender`, for as long as it is alive.
     pub(crate) fn attach(&self, sender: Weak<dyn StockRepository>) {
         *self.sender.write() = Some(sender);
     }

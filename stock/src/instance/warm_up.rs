@@ -8,8 +8,8 @@ use crate::error_chain::chain;
 /// How long to wait for Redis before the cache is warmed.
 const WARM_UP_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs `load` as soon as messages from other instances arrive, and logs its result. Records that
-/// were loaded earlier would be dropped at that moment.
+/// Waits until the cache is subscribed to updates from other instances, then runs `load` and logs
+/// the result. Loading any earlier would be wasted, because subscribing drops all cached records.
 pub(crate) async fn warm_up<E: std::error::Error + 'static>(
     cache: &Cached,
     load: impl Future<Output = Result<Warmed, E>>,

@@ -12,8 +12,8 @@ use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::settings::{RepositoryKind, Secret};
 use crate::store::url::{DatabaseUrl, mask};
 
-/// The shortest time for which the log is kept. Requests can be retried safely only within that
-/// time.
+/// The shortest allowed retention of the log. A request can be retried safely only while its log
+/// entries exist.
 const MIN_RETENTION: Duration = Duration::from_secs(3_600);
 
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
@@ -68,7 +68,7 @@ impl InventoryBuilder {
         self
     }
 
-    /// Sets the most connections to a database server, at least 2. The default is 32.
+    /// Sets the maximum number of connections to a database server, at least 2. The default is 32.
     pub fn connections(mut self, connections: u32) -> Self {
         self.config.connections = connections;
         self
@@ -81,7 +81,7 @@ impl InventoryBuilder {
         self
     }
 
-    /// Opens the database, and makes a SQLite file that is missing.
+    /// Opens the database, and creates the SQLite file if it does not exist.
     ///
     /// # Errors
     ///
@@ -95,7 +95,8 @@ impl InventoryBuilder {
         Ok(instance.into())
     }
 
-    /// The configuration, or an error in the words of this builder.
+    /// Validates the settings and builds the configuration. Errors name this builder's methods
+    /// rather than environment variables.
     fn into_config(self) -> Result<Config, String> {
         let database = self.database_url.reveal().parse::<DatabaseUrl>();
         let database = database.map_err(|error| error.to_string())?;

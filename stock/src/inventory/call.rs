@@ -21,7 +21,7 @@ pub struct Call<'a, Action> {
     reference: Option<String>,
 }
 
-/// The options of a [`Call`], checked.
+/// The validated options of a [`Call`].
 pub(super) struct CallOptions {
     pub(super) request_id: RequestId,
     pub(super) reason: Option<Reason>,
@@ -53,7 +53,8 @@ impl<'a, Action> Call<'a, Action> {
         self
     }
 
-    /// Sets the number of a document, in up to 64 characters. The log keeps it.
+    /// Sets a reference, such as the number of an invoice, in up to 64 characters. The log keeps
+    /// it.
     pub fn reference(mut self, reference: impl Into<String>) -> Self {
         self.reference = Some(reference.into());
         self

@@ -19,7 +19,8 @@ impl Inventory {
         Ok(self.store().feed_head(earlier).await?)
     }
 
-    /// Returns the next changes between a cursor and the head. `None` if some of them were pruned.
+    /// Returns the next page of changes between a cursor and the head, or `None` if some of them
+    /// have been pruned.
     pub(crate) async fn changes(
         &self,
         after: &ChangeCursor,

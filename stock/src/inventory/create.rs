@@ -1,8 +1,8 @@
 //! Creates records and binds SKUs, all or nothing.
 //!
-//! An attempt reads what exists, and inserts the rest in one transaction. It locks nothing before.
-//! If another creator was faster, a unique key rejects the insert, and the next attempt finds that
-//! creator's rows.
+//! Each attempt reads the existing rows without locking them, then inserts the missing ones in one
+//! transaction. If a concurrent caller inserts the same rows first, the insert violates a unique
+//! key, and the next attempt finds that caller's rows.
 
 mod bindings;
 mod new_record;
@@ -27,10 +27,11 @@ use crate::domain::sku::Sku;
 use crate::store::conflict::Cause;
 use crate::store::{Creation, NewRow, StoreError};
 
-/// The ids that new SKUs get. Spreadsheets show numbers of eleven digits unchanged.
+/// The range from which new SKUs get their variant ids. The ids have eleven digits, which
+/// spreadsheets still display unchanged.
 const GENERATED_ID_RANGE: Range<u64> = 10_000_000_000..100_000_000_000;
 
-/// How long the creation is retried while other creators are in the way.
+/// How long to keep retrying a write that conflicts with concurrent ones.
 const CONFLICT_RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A record that was created, or existed already.
@@ -39,9 +40,9 @@ const CONFLICT_RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 pub struct Created {
     /// The record as the database has it now.
     pub record: StockRecord,
-    /// The present SKU, if the line named a SKU.
+    /// The current SKU of the variant, if the line named a SKU.
     pub sku: Option<Sku>,
-    /// False if the record existed. It is unchanged then.
+    /// False if the record already existed, in which case it was left unchanged.
     pub is_new: bool,
 }
 
@@ -59,10 +60,10 @@ impl Inventory {
 
     /// Creates 1 to 1,000 records, all or nothing, and returns them in the same order.
     ///
-    /// The call can be retried. A record that exists is left as it is, if it has the same product,
-    /// and has the same stock or was created with it. Otherwise the code of the error is
-    /// `already_exists`, as for a SKU or a variant that is bound otherwise. The error names the
-    /// [line](Error::line).
+    /// The call can be retried. An existing record is left unchanged if it has the same product,
+    /// and either has the same stock or was created with it. Otherwise the call fails with
+    /// `already_exists`. It also fails with that code if the SKU belongs to another variant, or the
+    /// variant has another SKU. The error names the [line](Error::line).
     ///
     /// # Cancel safety
     ///
@@ -87,7 +88,7 @@ impl Inventory {
         retry_on_conflict(|| self.try_to_create(&lines)).await
     }
 
-    /// Creates a single record by its ids, and keeps it in the cache. Can be retried like
+    /// Creates a single record by its ids, and caches it. Can be retried like
     /// [`create_all`](Self::create_all).
     pub(crate) async fn put(
         &self,
@@ -148,8 +149,8 @@ impl Inventory {
         Ok(lines.iter().zip(&keys).map(created).collect())
     }
 
-    /// Reads the products for the lines that name none. A variant with a `picked` id has no records
-    /// yet.
+    /// Looks up the product for each line that does not name one. Skips variants with a newly
+    /// `picked` id, because they have no records yet.
     async fn read_products(
         &self,
         lines: &[CheckedLine],
@@ -166,8 +167,8 @@ impl Inventory {
         Ok(VariantProducts::new(&stored, lines, keys))
     }
 
-    /// Picks consecutive ids that no variant and no product has. Neighbours keep the inserts into
-    /// indexes fast. The start is random, so that concurrent creators do not meet.
+    /// Picks a range of ids that no variant or product uses. The ids are consecutive to keep index
+    /// inserts fast, and the range starts at a random id so that concurrent callers do not collide.
     async fn pick_unused_ids(
         &self,
         count: usize,
@@ -189,8 +190,8 @@ impl Inventory {
         Ok(ids)
     }
 
-    /// Checks that lines only retry the creation of their records, which exist. Each line comes
-    /// with its index.
+    /// Checks that each line whose record already exists is just a retry of its creation. Each
+    /// entry is the index of a line, the line, and the existing record.
     async fn check_retries(
         &self,
         retries: &[(usize, &CheckedLine, StockRecord)],
@@ -217,7 +218,8 @@ impl Inventory {
     }
 }
 
-/// Retries an attempt while other writers are in the way.
+/// Calls `attempt` again for as long as it conflicts with other transactions, up to
+/// [`CONFLICT_RETRY_TIMEOUT`].
 pub(super) async fn retry_on_conflict<T, F>(attempt: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
@@ -233,7 +235,8 @@ where
     }
 }
 
-/// One row for each record that the lines name. Lines that name the same record must agree.
+/// Builds one row per record. Fails if two lines name the same record with a different stock or
+/// product.
 fn distinct_rows(
     lines: &[CheckedLine],
     keys: &[StockKey],

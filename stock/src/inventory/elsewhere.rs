@@ -1,15 +1,15 @@
-//! Tells a caller that has named the wrong warehouse where the article is.
+//! Tells a caller that has named the wrong warehouse where the item is.
 
 use super::Inventory;
 use super::error::Error;
 use crate::domain::code::Code;
 
-/// How many warehouses a message lists.
+/// The maximum number of warehouses to list in an error message.
 const MAX_LISTED_WAREHOUSES: usize = 10;
 
 impl Inventory {
-    /// If a record does not exist, adds the warehouses that have its variant to the error. They are
-    /// only a hint, so a failure to read them leaves the error as it is.
+    /// Adds a hint to a `not_found` error that lists the warehouses in which the variant does
+    /// exist. The hint is optional, so the error is returned unchanged if the lookup fails.
     pub(super) async fn add_warehouse_hint(&self, error: Error) -> Error {
         let Some(key) = error.key().filter(|_| error.code() == Code::NotFound) else {
             return error;

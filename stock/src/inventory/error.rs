@@ -24,7 +24,7 @@ use crate::store::StoreError;
 pub struct Error {
     kind: Box<ErrorKind>,
     line: Option<usize>,
-    /// What has become of the order that lacks the units.
+    /// Text to append to the message, such as what happened to the order's units.
     explanation: Option<Box<str>>,
     order: Option<Box<OrderTotals>>,
 }
@@ -46,8 +46,8 @@ pub enum ErrorKind {
     Invalid(String),
     #[error("no variant has the SKU `{sku}`")]
     UnknownSku { sku: Sku },
-    /// The SKU or the variant is bound otherwise than requested. The fields have the binding that
-    /// exists.
+    /// The SKU belongs to another variant, or the variant has another SKU. The fields describe the
+    /// existing binding.
     #[error(
         "the SKU `{sku}` belongs to variant {variant_id}; a SKU can name only one variant, and a \
          variant can have only one SKU"
@@ -119,9 +119,9 @@ impl Error {
         }
     }
 
-    /// What has become of the order's units, if a request to move them was rejected. So a program
-    /// can tell a second payment from one for a cancelled order. `None` for an order with more than
-    /// 500 records.
+    /// What happened to the order's units, if a request to move them was rejected. This lets a
+    /// program tell a duplicate payment from a payment for a cancelled order. `None` for an order
+    /// with more than 500 records.
     #[must_use]
     pub fn order(&self) -> Option<OrderTotals> {
         self.order.as_deref().copied()
@@ -144,7 +144,7 @@ impl Error {
         self
     }
 
-    /// The order that lacks the units, if that is the cause.
+    /// Returns the id of the order, if the error is about units that the order does not hold.
     pub(super) fn order_id(&self) -> Option<&OrderId> {
         let ErrorKind::Repository(RepositoryError::Rejected(rejection)) = self.kind() else {
             return None;
@@ -156,7 +156,8 @@ impl Error {
         }
     }
 
-    /// What has become of that order, in words.
+    /// Returns the text that is appended to the message, such as what happened to the order's
+    /// units.
     pub(crate) fn history(&self) -> Option<&str> {
         self.explanation.as_deref()
     }
@@ -171,14 +172,14 @@ impl Error {
         ErrorKind::Invalid(reason.into()).into()
     }
 
-    /// Blames the element at this index of the caller's list.
+    /// Attributes the error to the line at this zero-based index in the caller's list.
     pub(crate) fn at_index(mut self, index: usize) -> Self {
         self.line = Some(index + 1);
         self
     }
 
-    /// The error of a request, with the line that has caused it, if one has. `keys` has the record
-    /// of each line.
+    /// Converts the error of a job, and attributes it to the line that caused it, if any. `keys`
+    /// holds the record key of each line.
     pub(super) fn from_job_error(job_error: JobError, keys: &[StockKey]) -> Self {
         let line = match &job_error {
             JobError::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
@@ -210,7 +211,7 @@ impl Error {
         }
     }
 
-    /// For calls with a single record.
+    /// Removes the line number, which means nothing in a call for a single record.
     pub(crate) fn without_line(mut self) -> Self {
         self.line = None;
         self
@@ -246,7 +247,7 @@ impl From<ErrorKind> for Error {
     }
 }
 
-/// Lets `?` convert these errors, through the type after the arrow.
+/// Implements `From` for each source type by first converting it to the type after the arrow.
 macro_rules! convert {
     ($($source:ty => $through:ty,)*) => {$(
         impl From<$source> for Error {

@@ -37,8 +37,8 @@ impl Inventory {
     /// Writes off available units, or fails with `insufficient_stock`. It never takes units of
     /// orders.
     ///
-    /// The log has it as a reset to the lower stock, with the reason `removed` unless another one
-    /// is set.
+    /// The log records this as a reset to the lower stock, with the reason `removed` unless another
+    /// one is set.
     pub fn remove(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
         let (name, change) = (name.into(), Change::remove);
         Call::new(

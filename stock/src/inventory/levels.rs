@@ -11,8 +11,8 @@ use crate::domain::sku::{Sku, WithSku};
 impl Inventory {
     /// Returns the records that these SKUs have in these warehouses, oldest first.
     ///
-    /// The absence of a SKU or a record is not cached, because no message announces a creation to
-    /// other instances.
+    /// Missing SKUs and records are not cached, because other instances are not notified when one
+    /// is created.
     pub(crate) async fn levels(
         &self,
         skus: &[Sku],
@@ -37,8 +37,8 @@ impl Inventory {
         self.with_skus(records, |record| record.key).await
     }
 
-    /// Reads for the resident repository. The row of a resident record lacks the orders that wait
-    /// in Redis.
+    /// Reads records for the resident repository, which has no cache. Resident records are read
+    /// from Redis, because their database rows lack the orders that are not written back yet.
     async fn read_without_cache(&self, keys: &[StockKey]) -> Result<Vec<StockRecord>, Error> {
         let rows = self.store().read_together(keys).await?;
         let read = |row: StockRow| async move {

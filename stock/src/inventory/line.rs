@@ -40,14 +40,15 @@ impl Line {
         }
     }
 
-    /// Replaces the warehouse of the record by 1 to 16 others. The first one that has the whole
+    /// Sets 1 to 16 warehouses to try instead of the record's own. The first one that has the whole
     /// quantity gets the hold.
     pub fn warehouses(mut self, warehouse_ids: impl IntoIterator<Item = u64>) -> Self {
         self.warehouse_ids = Some(warehouse_ids.into_iter().collect());
         self
     }
 
-    /// Passes a warehouse over if fewer units would stay available there. The default is 0.
+    /// Skips a warehouse if fewer than this many units would remain available there. The default is
+    /// 0.
     pub fn keep(mut self, units: u64) -> Self {
         self.keep = Some(units);
         self
@@ -61,12 +62,13 @@ impl Line {
         self
     }
 
-    /// Whether the caller has said where the units are.
+    /// Whether the caller named a warehouse for this line.
     pub(super) fn has_warehouse(&self) -> bool {
         self.warehouse_ids.is_some() || self.name.has_warehouse
     }
 
-    /// Looks up the SKUs, and checks the lines. An error names its line.
+    /// Resolves the SKUs and validates the lines. An error includes the number of the line that
+    /// caused it.
     pub(super) async fn resolve(
         lines: &[Self],
         inventory: &Inventory,

@@ -55,7 +55,7 @@ impl Selection {
         Self::from_criterion(Criterion::Skus(skus.into_iter().map(Into::into).collect()))
     }
 
-    /// The records whose present SKU begins with this text, compared byte by byte. They are sorted
+    /// The records whose current SKU starts with this text, compared byte by byte. They are sorted
     /// by SKU and warehouse. With a warehouse, a page can be short, as for
     /// [`available_below`](Self::available_below).
     pub fn sku_prefix(prefix: impl Into<String>) -> Self {
@@ -205,8 +205,8 @@ impl Inventory {
         self.page_with_skus(page, |hold| hold.key).await
     }
 
-    /// Returns a page of the holds of an order, newest first, also closed and expired ones. With a
-    /// warehouse, it leaves out those of the others.
+    /// Returns a page of the holds of an order, newest first, including closed and expired ones. If
+    /// `warehouse_id` is set, returns only the holds in that warehouse.
     pub async fn order_holds(
         &self,
         order_id: &str,

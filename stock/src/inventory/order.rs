@@ -14,15 +14,15 @@ use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
 use crate::domain::unit_of_work::{Answer, FullAnswer};
 use crate::repository::{BoxFuture, run_order};
 
-/// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second
-/// time.
+/// The advice given when a lock reuses a request id. It mentions `replace`, because a new id alone
+/// would lock the cart a second time.
 const CHANGED_CART_ADVICE: &str =
     "to change a cart, send the whole cart with a new request id and `replace`";
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
 ///
-/// A request with nothing to move fails with `hold_expired` if that is why, and else with
-/// `hold_not_found`.
+/// A request with nothing to move fails with `hold_expired` if the units have expired, and with
+/// `hold_not_found` otherwise.
 ///
 /// ```
 /// use std::time::Duration;
@@ -75,7 +75,7 @@ pub struct MoveOrder {
 }
 
 impl Inventory {
-    /// The order with this id: 1 to 64 visible ASCII characters. It begins with its first lock.
+    /// The order with this id: 1 to 64 visible ASCII characters. Its first lock creates it.
     pub fn order(&self, id: impl Into<String>) -> Order<'_> {
         Order {
             inventory: self,
@@ -93,7 +93,8 @@ impl Inventory {
         Ok(self.run_order(request).await?.answer)
     }
 
-    /// Like [`apply_order`](Self::apply_order), with all that is known of the result.
+    /// Like [`apply_order`](Self::apply_order), but also returns the lines that the order has lost
+    /// to expiry.
     pub(crate) async fn run_order(&self, request: OrderRequest) -> Result<FullAnswer, Error> {
         let keys = request.line_keys();
         let order_id = request.order_id.clone();
@@ -132,9 +133,9 @@ impl<'a> Order<'a> {
     /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has
     /// expired, and neither the [order](Self::lock) nor that record was locked again.
     ///
-    /// With [`lines`](Call::lines), a late payment succeeds too: it locks the units again that the
-    /// order has lost, or fails with `insufficient_stock`. It never takes more than those, so a
-    /// second payment takes nothing.
+    /// With [`lines`](Call::lines), a late payment succeeds too: it locks the expired units again,
+    /// or fails with `insufficient_stock`. It never takes more than those, so a second payment
+    /// takes nothing.
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
         self.move_call(Ok(Verb::Reserve))
     }
@@ -208,9 +209,10 @@ impl Call<'_, LockOrder> {
         self
     }
 
-    /// Makes the lines all that the order has locked. If that fails, the order keeps what it had.
+    /// Replaces everything that the order has locked with these lines. If that fails, the order
+    /// keeps what it had.
     ///
-    /// Units that the order holds already stay its own, even if the article is sold out. Paid units
+    /// Units that the order holds already stay its own, even if the item is sold out. Paid units
     /// are not touched. All lines get the new expiry, and units that expired earlier are given up.
     /// The response has a record for each line, and then one for each record that has left the
     /// cart.

@@ -1,4 +1,4 @@
-//! Reads an order, and says what has become of it.
+//! Reads the status of an order.
 
 use std::time::SystemTime;
 
@@ -101,8 +101,8 @@ fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
 }
 
 impl Inventory {
-    /// Adds to the error what has become of the units that an order lacks, or where a missing
-    /// article is.
+    /// Adds context to an error: the order's totals if the order lacks the units, or the warehouses
+    /// that have the item if the record was not found.
     pub(super) async fn explain_error(&self, error: Error) -> Error {
         match error.order_id().cloned() {
             Some(order_id) => self.add_order_totals(error, &order_id).await,
@@ -110,8 +110,8 @@ impl Inventory {
         }
     }
 
-    /// Adds the totals of an order to an error. If they cannot be read, the error is that of the
-    /// read: a rejection without its totals could make a shop refund an order that is paid.
+    /// Adds the totals of an order to an error. If they cannot be read, returns the read error
+    /// instead, because a rejection without the totals could make a shop refund a paid order.
     pub(super) async fn add_order_totals(&self, error: Error, order_id: &OrderId) -> Error {
         match Box::pin(self.store().all_holds(order_id)).await {
             Ok(Some(holds)) => error

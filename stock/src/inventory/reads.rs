@@ -1,7 +1,8 @@
-//! The one way to read from the database, past the caches.
+//! Reads directly from the database, bypassing the caches.
 //!
-//! A read comes after the changes that it must show. It also tells the cache which versions it has
-//! shown, so that reads from one instance never go back in time.
+//! Before a read, any pending changes that it must include are written back from Redis. Afterwards,
+//! the cache is told which versions were returned, so that reads on one instance never go back in
+//! time.
 
 use std::collections::HashMap;
 
@@ -18,8 +19,8 @@ use crate::domain::sku::WithSku;
 use crate::store::feed::Changes;
 use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 
-/// The orders that a read waits for, if Redis has accepted them for resident records and the
-/// database lacks them.
+/// Which pending orders must be written back to the database before a read. An order for a resident
+/// record is pending while only Redis has it.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum WriteBackScope<'a> {
     Nothing,
@@ -28,14 +29,15 @@ pub(super) enum WriteBackScope<'a> {
     All,
 }
 
-/// The result of a read.
+/// A query result that may contain record versions.
 pub(super) trait NoteVersions {
-    /// Tells the cache the version of each record that it shows.
+    /// Tells the cache the version of each record in this result.
     fn note_versions(&self, cache: &Cached);
 }
 
 impl Inventory {
-    /// Runs a read of the store.
+    /// Waits for the pending orders in `write_back`, runs the query, and tells the cache which
+    /// versions it returned.
     pub(super) async fn read_from_database<T: NoteVersions>(
         &self,
         write_back: WriteBackScope<'_>,
@@ -96,7 +98,7 @@ impl Inventory {
         Ok(records)
     }
 
-    /// The stock with which records were created, by their numbers. Leaves out those whose log was
+    /// Returns the initial stock of each record, by record id. Omits records whose log has been
     /// pruned.
     pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, Error> {
         Ok(self.store().first_stocks(ids).await?)

@@ -8,12 +8,12 @@ use super::error::Error;
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, StockKey};
 
-/// The reason that the log has for each moved record.
+/// The reason written to the log for each record that moves to another product.
 const REGROUP_LOG_REASON: &str = "regrouped";
 
 impl Inventory {
-    /// Gives all records of each variant its product, all or nothing. `products` maps variants to
-    /// products. The call can be retried.
+    /// Atomically moves all records of each variant to the product that `products` maps the variant
+    /// to. The call can be retried.
     pub(crate) async fn regroup(&self, products: &HashMap<Id, Id>) -> Result<(), Error> {
         let variant_ids: Vec<_> = products.keys().copied().collect();
         let records = self.records_of_variants(&variant_ids).await?;

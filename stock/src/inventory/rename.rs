@@ -7,13 +7,13 @@ use crate::domain::sku::Sku;
 use crate::store::Binding;
 
 impl Inventory {
-    /// Gives the variant of `from` the SKU `to`, and returns its present SKU. Other processes show
+    /// Gives the variant of `from` the SKU `to`, and returns its current SKU. Other processes show
     /// it within five minutes.
     ///
     /// `from` keeps naming the variant, and is never given to another one. The code of the error is
     /// `already_exists` if another variant has or had `to`.
     ///
-    /// `from` must be the present SKU. But the call can be retried: if `from` is a former SKU and
+    /// `from` must be the current SKU. But the call can be retried: if `from` is a former SKU and
     /// `to` names the same variant, nothing changes.
     ///
     /// # Cancel safety

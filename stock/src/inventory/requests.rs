@@ -50,8 +50,8 @@ impl Inventory {
     }
 
     /// Applies valid requests independently of each other, in one transaction where the repository
-    /// can. Returns their results in the same order. A request fails soon if another transaction
-    /// keeps its rows locked.
+    /// can. Returns their results in the same order. A request fails quickly, rather than waiting,
+    /// if another transaction keeps its rows locked.
     #[cfg(feature = "service")]
     pub(crate) async fn apply_each(
         &self,
@@ -89,7 +89,8 @@ impl Inventory {
         }))
     }
 
-    /// The log entries of a request that was acknowledged, also if it still waits in Redis.
+    /// Returns the log entries of an acknowledged request. If the request is still only in Redis,
+    /// waits for it to reach the database.
     pub(super) async fn find_request(&self, id: &RequestId) -> Result<Vec<LogEntry>, Error> {
         let search = || self.store().find_requests(std::slice::from_ref(id));
         let entries = self
@@ -103,7 +104,8 @@ impl Inventory {
         Ok(entries)
     }
 
-    /// Returns holds, also closed ones. Each is named by the number of its record, and its order.
+    /// Returns the current state of these holds, including closed ones. Each hold is identified by
+    /// its record id and order id.
     pub(crate) async fn present_holds(
         &self,
         mut wanted: Vec<(u64, OrderId)>,

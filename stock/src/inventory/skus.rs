@@ -1,10 +1,10 @@
-//! Finds the variants of SKUs and the SKUs of variants, in a cache or else in the database.
+//! Maps SKUs to variants and back, with a cache in front of the database.
 //!
-//! The variant of a SKU never changes, so instances need not tell each other of one. The SKU of a
-//! variant changes with a rename, which other instances see when their entry expires. Only a
-//! restored database can have other bindings. So they are dropped with the cached records by `stock
-//! cache clear`, and after five minutes. That a binding is missing is cached only for the SKUs in
-//! responses.
+//! A SKU always names the same variant, so instances do not need to notify each other. A variant's
+//! SKU does change on a rename, which other instances see once their entry expires. Only a database
+//! restore can change bindings in any other way, so entries expire after five minutes, and `stock
+//! cache clear` drops them along with the cached records. The absence of a binding is cached only
+//! for the SKUs shown in responses.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -24,19 +24,19 @@ use crate::domain::sku::{Sku, WithSku};
 use crate::domain::unit_of_work::Rejection;
 use crate::store::MAX_PAGE;
 
-/// How many bindings are kept for each direction.
+/// The maximum number of cached bindings in each direction.
 const MAX_CACHED_BINDINGS: usize = 100_000;
 
-/// How long a binding is kept.
+/// How long a binding stays cached.
 const BINDING_TTL: Duration = Duration::from_secs(300);
 
-/// The bindings that were read lately.
+/// A cache of the bindings between SKUs and variants, in both directions.
 pub(super) struct SkuCache {
     variants: BindingCache<Sku, Id>,
     skus: BindingCache<Id, Sku>,
     /// How many renames this inventory has tried.
     renames: AtomicU64,
-    /// The variants that had no SKU. Only responses rely on this.
+    /// Variants that had no SKU when they were looked up. Used only to build responses.
     without_sku: BindingCache<Id, ()>,
 }
 
@@ -50,13 +50,14 @@ impl SkuCache {
         }
     }
 
-    /// Outdates the SKUs of all variants, also those that are being read.
+    /// Invalidates the cached SKU of every variant, including the results of lookups still in
+    /// flight.
     pub(super) fn note_rename(&self) {
         self.renames.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// Drops what is cached about a SKU and a variant that were just bound. It is from before a
-    /// restore.
+    /// Drops the cached entries for a SKU and a variant that were just bound to each other. Any
+    /// binding cached for them must predate a database restore.
     pub(super) fn forget(&self, sku: &Sku, variant_id: Id) {
         self.variants.0.lock().remove(sku);
         self.skus.0.lock().remove(&variant_id);
@@ -94,7 +95,7 @@ impl Inventory {
     }
 
     /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU
-    /// cannot be a retry, so it is a conflict if its id is used.
+    /// cannot be a retry, so it fails with a conflict if its id is already in the log.
     pub(crate) async fn keys_of_request(
         &self,
         id: &RequestId,
@@ -129,7 +130,7 @@ impl Inventory {
             for (sku, binding) in Box::pin(self.store().bindings_of_skus(skus)).await? {
                 cache.insert(sku.clone(), binding.variant_id, invalidations);
                 found.insert(sku, binding.variant_id);
-                // Cache the variant's present SKU too, because the response will need it.
+                // Cache the variant's current SKU too, because the response will need it.
                 self.skus
                     .skus
                     .insert(binding.variant_id, binding.sku, renames);
@@ -152,9 +153,9 @@ impl Inventory {
         Ok(found)
     }
 
-    /// Like [`skus_of`](Self::skus_of), for the response to a change. A variant without a SKU costs
-    /// no query each time. So a SKU that another instance has given it may be missing for five
-    /// minutes.
+    /// Like [`skus_of`](Self::skus_of), for the response to a change. It also caches the absence of
+    /// a SKU, which saves a query per response. As a result, a SKU that another instance assigns
+    /// may be missing for up to five minutes.
     pub(crate) async fn skus_to_show(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
         let invalidations = self.sku_invalidation_count();
         let (mut found, missing) = self.skus.skus.look_up(variant_ids, invalidations);
@@ -166,7 +167,7 @@ impl Inventory {
         Ok(found)
     }
 
-    /// Adds to each item the SKU of its record.
+    /// Pairs each element with the SKU of its record.
     pub(crate) async fn with_skus<T>(
         &self,
         items: Vec<T>,
@@ -181,12 +182,13 @@ impl Inventory {
         Ok(items.into_iter().map(with_sku).collect())
     }
 
-    /// How often the cached SKUs of variants were outdated.
+    /// How many times the cached SKUs of variants were invalidated, by a rename or by clearing the
+    /// cache.
     fn sku_invalidation_count(&self) -> u64 {
         self.clear_count() + self.skus.renames.load(Ordering::SeqCst)
     }
 
-    /// How often the cache was cleared.
+    /// How many times the record cache has been cleared.
     fn clear_count(&self) -> u64 {
         self.instance.cache().map_or(0, Cached::clear_count)
     }
@@ -212,7 +214,8 @@ struct BindingCache<K, V>(Mutex<Cache<K, CacheEntry<V>>>);
 #[derive(Clone)]
 struct CacheEntry<V> {
     value: V,
-    /// How often the cache had been cleared before the value was read.
+    /// The invalidation count from before the value was read. The entry is stale once that count
+    /// changes.
     invalidations: u64,
     expires: Instant,
 }
@@ -222,7 +225,7 @@ impl<K: Clone + Hash + Ord, V: Clone> BindingCache<K, V> {
         Self(Mutex::new(Cache::new(MAX_CACHED_BINDINGS)))
     }
 
-    /// Returns the cached bindings of these keys, and the other keys without duplicates.
+    /// Returns the bindings found in the cache, and the deduplicated keys that were not found.
     fn look_up(&self, keys: &[K], invalidations: u64) -> (HashMap<K, V>, Vec<K>) {
         let mut found = HashMap::new();
         let mut missing = Vec::new();

@@ -13,16 +13,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error_chain::chain;
 
-/// The key that names the database whose records this Redis has, by its server or cluster.
+/// The key that records which database the records in this Redis belong to. It identifies the
+/// database by its server or cluster.
 pub(crate) const DATABASE_IDENTITY_KEY: &str = "product_stock:identity";
 
-/// The key in which releases name that database, by its address.
+/// The key under which earlier releases record the same database, identified by its address.
 pub(crate) const DATABASE_ADDRESS_KEY: &str = "product_stock:database";
 
 /// The pause after the first failure. It doubles with each further one.
 const FIRST_RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
-/// How often the pause doubles at most.
+/// The maximum number of times that the reconnect delay doubles.
 const MAX_DELAY_DOUBLINGS: u32 = 6;
 
 /// A connection that callers share.
@@ -72,8 +73,8 @@ impl Connection {
         Ok(Self { commands, end })
     }
 
-    /// Warns if the records in this Redis belong to another database. An empty Redis gets the name
-    /// of this one.
+    /// Warns if the records in this Redis belong to another database. If no database is recorded in
+    /// Redis yet, records this one.
     pub(crate) async fn compare_database(&mut self, database: &str) {
         // Strip the user from the database's address, because instances may log in to the same
         // database as different users.
@@ -141,8 +142,8 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     }
 }
 
-/// A server that does not know a command repeats its arguments. Those of the login contain the
-/// password.
+/// Removes the command's arguments from an error. A server echoes the arguments of a command that
+/// it does not know, and those of the login include the password.
 fn strip_command_arguments(error: RedisError) -> RedisError {
     match error
         .detail()
@@ -158,7 +159,7 @@ fn strip_command_arguments(error: RedisError) -> RedisError {
     }
 }
 
-/// Failed attempts to use a Redis, since it last worked.
+/// Tracks the failures since a Redis last worked, for backoff and to avoid repeating warnings.
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
     count: u32,
@@ -167,7 +168,7 @@ pub(crate) struct Failures {
 
 impl Failures {
     /// Logs each cause once. Returns how long to wait before the next attempt, so that a server
-    /// that rejects its clients does not get more and more logins.
+    /// that rejects its clients is not flooded with login attempts.
     pub(crate) fn add(&mut self, redis: &ConnectionInfo, error: &RedisError) -> Duration {
         if self.causes.insert(error.to_string()) {
             tracing::warn!(address = %redis.addr(), error = %chain(error), "Redis cannot be used");

@@ -50,8 +50,8 @@ pub(crate) fn record(key: StockKey, values: &[Value]) -> Option<StockRecord> {
     })
 }
 
-/// The channel for messages between instances that use this database number. Channels have no
-/// database number of their own, so it is part of the name unless it is 0.
+/// The channel for messages between instances that use this database number. Redis shares channels
+/// across all database numbers, so the name includes the number unless it is 0.
 pub(crate) fn channel(db: i64) -> String {
     if db == 0 {
         "product_stock:changed".to_owned()
@@ -67,7 +67,7 @@ pub(crate) enum Hint {
     Changed(StockKey, u64),
     /// A change of the record has an unknown outcome.
     Doubtful(StockKey),
-    /// The generation has risen.
+    /// The cache was cleared, which started a new generation.
     Cleared,
 }
 

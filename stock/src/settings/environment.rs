@@ -38,7 +38,7 @@ pub fn without_unusable_variables(command: Command) -> Command {
     })
 }
 
-/// Gives the value of each flag the name of its variable.
+/// Uses each flag's environment variable as its value name, which clap shows in help and errors.
 fn with_variable_names(command: Command) -> Command {
     command.mut_args(|arg| {
         match arg
@@ -60,7 +60,7 @@ fn is_unusable_value(name: &OsStr, value: &OsStr) -> bool {
     value.is_empty() || ((name == "REDIS_HOST" || name == "REDIS_PORT") && is_link())
 }
 
-/// A setting and its present value, for display.
+/// A setting and its current value, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown {
     /// The name of its variable.

@@ -39,7 +39,7 @@ pub(super) fn choice_name(kind: &impl ValueEnum) -> String {
         .unwrap_or_default()
 }
 
-/// Parses one of the allowed words.
+/// Parses a variant of `T` by its name. The error lists the allowed names.
 pub(super) fn parse_choice<T: ValueEnum>(text: &str) -> Result<T, String> {
     let names: Vec<_> = T::value_variants().iter().map(choice_name).collect();
     let (last, others) = names

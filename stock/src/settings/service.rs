@@ -11,9 +11,9 @@ use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, WarmList, accept_sku
 
 /// All settings of `stock serve`.
 ///
-/// [`Settings`] is public and exhaustive, so a new setting is a field here. Flags, `stock config`
-/// and the table of the manual then have it. [`new`](Self::new) gives it its default for programs
-/// that use the library.
+/// [`Settings`] is public and exhaustive, so new settings have to be added here. They then appear
+/// in the flags, in `stock config` and in the table in the manual. [`new`](Self::new) supplies
+/// their defaults for programs that use the library.
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
 #[command(mut_args = accept_skus)]
@@ -46,7 +46,7 @@ pub(crate) enum Advertise {
 }
 
 impl ServiceSettings {
-    /// The settings from the public types.
+    /// Builds the settings from the public types, with defaults for everything else.
     pub(crate) fn new(base: Settings, tokens: Tokens) -> Self {
         Self {
             warm_list: WarmList::default(),

@@ -1,4 +1,4 @@
-//! `STOCK_TOKENS`: tokens that may do only one job.
+//! `STOCK_TOKENS`: API tokens whose access is limited to a scope.
 
 use std::fmt;
 
@@ -47,7 +47,8 @@ pub(crate) struct Token {
 }
 
 impl Tokens {
-    /// Takes a list as `STOCK_TOKENS` has it. [`BoundListener::with_tokens`] checks the list.
+    /// Takes a list in the format of `STOCK_TOKENS`. [`BoundListener::with_tokens`] checks the
+    /// list.
     ///
     /// [`BoundListener::with_tokens`]: crate::service::BoundListener::with_tokens
     pub fn new(list: impl Into<String>) -> Self {
@@ -63,7 +64,7 @@ impl Tokens {
         Self::new(list.to_string_lossy())
     }
 
-    /// The scopes of the list, without the tokens.
+    /// Formats the list for display, with each token replaced by `***`.
     pub(super) fn masked(&self) -> String {
         let Ok(listed) = self.parse_list() else {
             return "***".to_owned();
@@ -72,7 +73,7 @@ impl Tokens {
         entries.collect::<Vec<_>>().join(",")
     }
 
-    /// Whether a text may contain an entry of the list.
+    /// Whether `text` looks as if it contains a `SCOPE:TOKEN` entry.
     pub(crate) fn may_be_in(text: &str) -> bool {
         let mut scopes = Scope::value_variants().iter();
         scopes.any(|scope| text.contains(&format!("{scope}:")))

@@ -18,7 +18,7 @@ use crate::domain::operation::{InvalidStockKey, StockKey};
 pub struct Secret(String);
 
 impl Secret {
-    /// The characters.
+    /// Returns the unmasked text.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -108,12 +108,12 @@ pub(super) fn parse_restart_guard(text: &str) -> Result<RestartGuard, String> {
     }
 }
 
-/// Parses one of several records.
+/// Parses one entry of a comma-separated list of records.
 pub(super) fn parse_stock_key(text: &str) -> Result<StockKey, InvalidStockKey> {
     text.trim().parse()
 }
 
-/// Parses one of several host names.
+/// Parses one entry of a comma-separated list of host names.
 pub(super) fn parse_host(text: &str) -> Result<String, String> {
     let name = text.trim().to_ascii_lowercase();
     if !name.is_empty()
@@ -126,7 +126,7 @@ pub(super) fn parse_host(text: &str) -> Result<String, String> {
     Err("expected host names without ports, separated by commas".to_owned())
 }
 
-/// Parses one of several origins of pages.
+/// Parses one entry of a comma-separated list of web origins.
 pub(super) fn parse_origin(text: &str) -> Result<HeaderValue, String> {
     let expected = || {
         "expected origins such as https://shop.example, separated by commas, without paths"

@@ -74,7 +74,8 @@ pub(crate) fn accept_skus(arg: Arg) -> Arg {
         .help(CACHE_WARM_HELP)
 }
 
-/// Whether this flag takes only ids, and the value of its variable has a SKU.
+/// Whether `arg` is the `--cache-warm` that accepts only ids, but its variable's `value` contains a
+/// SKU.
 pub(super) fn has_unsupported_skus(arg: &Arg, value: &OsStr) -> bool {
     let is_sku = |entry: &str| matches!(entry.parse(), Ok(WarmEntry::Sku(_)));
     arg.get_id() == CACHE_WARM_ARG_ID

@@ -18,7 +18,7 @@ pub(in crate::forwarding) struct WireRequest {
     order: Option<WireOrder>,
 }
 
-/// A whole order. The fields `step` and `supersedes` together say its [`OrderKind`]:
+/// A whole order. The fields `step` and `supersedes` together encode its [`OrderKind`]:
 ///
 /// | kind | `step` | `supersedes` |
 /// |---|---|---|
@@ -280,7 +280,7 @@ impl Action {
         })
     }
 
-    /// The move, the extension or the return that has this step.
+    /// Returns the kind of order request that this step encodes: a move, an extension or a return.
     fn order_kind(&self, lines: Vec<Portion>) -> Option<OrderKind> {
         let movement = match self.operation()? {
             Operation::Reserve => Movement::Reserve,
@@ -302,7 +302,7 @@ fn parse_expires_in(count: u64) -> Option<ExpiresIn> {
     ExpiresIn::seconds(count).ok()
 }
 
-/// Parses a value that may be missing. `None` if it is there and invalid.
+/// Parses an optional value. Returns `Some(None)` if it is absent, and `None` if it is invalid.
 fn parse_optional<T, U>(value: Option<T>, parse: impl FnOnce(T) -> Option<U>) -> Option<Option<U>> {
     value.map_or(Some(None), |value| parse(value).map(Some))
 }

@@ -9,7 +9,7 @@ use crate::domain::sku::Sku;
 use crate::inventory::error::{Error, ErrorKind};
 use crate::store::{Binding, Store};
 
-/// The bindings that concern some lines: those of the database, and new ones.
+/// The bindings between SKUs and variants that a request needs, both stored and new.
 #[derive(Default)]
 pub(super) struct Bindings {
     variants: HashMap<Sku, Id>,
@@ -18,8 +18,8 @@ pub(super) struct Bindings {
 }
 
 impl Bindings {
-    /// Reads the bindings from the database, never from a cache. Adds those of lines with both a
-    /// SKU and a variant.
+    /// Reads the bindings from the database, never from a cache. Then adds a binding for each line
+    /// that names both a SKU and a variant.
     pub(super) async fn read(store: &Store, lines: &[CheckedLine]) -> Result<Self, Error> {
         let with_sku = || lines.iter().filter(|line| line.sku.is_some());
         let mut skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
@@ -50,8 +50,8 @@ impl Bindings {
         unbound.collect::<HashSet<_>>().len()
     }
 
-    /// The key of each line. SKUs without a variant take one of the `free` ids, which has enough
-    /// for all of them.
+    /// Returns the record key of each line. A SKU that has no variant yet is bound to the next id
+    /// from `free`, which must have enough ids for all of them.
     pub(super) fn assign_keys(
         &mut self,
         lines: &[CheckedLine],
@@ -79,13 +79,13 @@ impl Bindings {
         Ok(keys)
     }
 
-    /// The bindings that the database does not have, sorted by SKU.
+    /// Takes the bindings that still have to be inserted, sorted by SKU.
     pub(super) fn take_new(&mut self) -> Vec<Binding> {
         self.new.sort_unstable_by(|a, b| a.sku.cmp(&b.sku));
         std::mem::take(&mut self.new)
     }
 
-    /// The present SKU of a variant that a line names by a SKU.
+    /// Returns a variant's current SKU, for a line that identified the variant by SKU.
     pub(super) fn sku_of(&self, variant_id: Id) -> Option<Sku> {
         self.skus.get(&variant_id).cloned()
     }

@@ -1,11 +1,12 @@
-//! A record to create, as the caller gives it and after its checks.
+//! A record to create, before and after validation.
 
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::inventory::error::Error;
 use crate::inventory::name::{RecordName, VariantName};
 
-/// Most records in one call of [`Inventory::create_all`](crate::Inventory::create_all).
+/// The maximum number of records in one call of
+/// [`Inventory::create_all`](crate::Inventory::create_all).
 pub const MAX_NEW_RECORDS: usize = 1_000;
 
 /// A record to create. It needs a SKU, a variant, or both.

@@ -6,15 +6,15 @@ use super::new_record::CheckedLine;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 
-/// The products that variants were given.
+/// Maps each variant to the product that its new records get by default.
 pub(super) struct VariantProducts(HashMap<Id, Id>);
 
 impl VariantProducts {
     /// Takes the first product of each variant: from its `stored` records, oldest first, or else
     /// from the lines.
     ///
-    /// A product that is the variant's own id is only the default. So if the records of a variant
-    /// disagree, a product that the shop has chosen wins.
+    /// A product id equal to the variant id is just the default. If a variant's records disagree, a
+    /// product that the shop chose explicitly wins over that default.
     pub(super) fn new(stored: &[StockRecord], lines: &[CheckedLine], keys: &[StockKey]) -> Self {
         let stored = stored.iter().map(|record| (record.key, record.product_id));
         let named = keys.iter().zip(lines);

@@ -26,19 +26,19 @@
 //! Every read and write compares the generation. So Redis must be a single server, not a Redis
 //! Cluster.
 
+mod bulk;
 mod cached;
 mod local;
 mod pending;
 mod redis;
 mod redis_task;
-mod several;
 mod shared;
 mod single_flight;
-mod warm;
 
 use std::time::Duration;
 
-pub use self::cached::{Cached, Warmed};
+pub use self::bulk::Warmed;
+pub use self::cached::Cached;
 pub use self::redis::clear;
 
 use crate::redis_address::RedisAddress;

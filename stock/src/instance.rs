@@ -12,11 +12,9 @@ mod background;
 mod config;
 mod local_node;
 mod lock_nodes;
-mod mode;
 mod repository;
 mod requirements;
 mod router;
-mod warm_up;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,16 +22,16 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use tokio::task::JoinHandle;
 
+pub use self::config::Mode;
 pub use self::local_node::LocalNode;
 pub use self::lock_nodes::{Locks, lock_nodes};
-pub use self::mode::Mode;
 
 use self::background::BackgroundJobs;
+pub(crate) use self::background::warm_up;
 pub(crate) use self::config::{Config, LockSource};
 use self::repository::UncachedRepository;
 use self::requirements::prepare_database;
 use self::router::Router;
-pub(crate) use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
 use crate::failpoint;
 use crate::repository::{Resident, StockRepository};

@@ -1,8 +1,8 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
 //! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`,
-//! `rename`, `order`, `goods` and `requests` (changing records), `reads`, `levels`, `lists`,
-//! `changes` (the feed), `error`.
+//! `variants` (renaming and regrouping), `order`, `goods` and `requests` (changing records),
+//! `reads`, `lists` (including the change feed), `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -11,12 +11,9 @@
 
 mod builder;
 mod call;
-mod changes;
 mod create;
-mod elsewhere;
 mod error;
 mod goods;
-mod levels;
 mod line;
 mod lists;
 mod name;
@@ -24,14 +21,14 @@ mod order;
 mod order_status;
 mod order_totals;
 mod reads;
-mod regroup;
-mod rename;
 mod requests;
 mod skus;
-mod warm_up;
+mod variants;
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use futures_util::future::try_join_all;
 
 pub use self::builder::InventoryBuilder;
 pub use self::call::Call;
@@ -47,9 +44,12 @@ pub use self::order_totals::{ExpiredLine, OrderTotals};
 pub use self::requests::EarlierAnswer;
 
 use self::skus::SkuCache;
-use crate::domain::record::StockRecord;
-use crate::instance::Instance;
+use crate::domain::operation::{Id, StockKey};
+use crate::domain::record::{StockRecord, StockRow};
+use crate::domain::sku::{Sku, WithSku};
+use crate::instance::{Instance, warm_up};
 use crate::repository::{Read, StockRepository};
+use crate::settings::WarmList;
 use crate::store::Store;
 
 /// How long [`Inventory::close`] waits for requests in flight.
@@ -94,6 +94,59 @@ impl Inventory {
     pub async fn read(&self, name: impl Into<RecordName>) -> Result<Read, Error> {
         let key = self.key(name).await?;
         Ok(self.repository().read(key).await?)
+    }
+
+    /// Returns the records that these SKUs have in these warehouses, oldest first.
+    ///
+    /// Missing SKUs and records are not cached, because other instances are not notified when one
+    /// is created.
+    pub(crate) async fn levels(
+        &self,
+        skus: &[Sku],
+        warehouse_ids: &[Id],
+    ) -> Result<Vec<WithSku<StockRecord>>, Error> {
+        let mut keys = Vec::with_capacity(skus.len() * warehouse_ids.len());
+        for variant_id in self.variants_of(skus).await?.into_values() {
+            keys.extend(warehouse_ids.iter().map(|&warehouse_id| StockKey {
+                variant_id,
+                warehouse_id,
+            }));
+        }
+        // Remove duplicate keys. After a rename the old SKU still works, so two SKUs can name the
+        // same record.
+        keys.sort_unstable();
+        keys.dedup();
+        let mut records = match self.instance.cache() {
+            Some(cache) => cache.read_many(&keys).await?,
+            None => Box::pin(self.read_without_cache(&keys)).await?,
+        };
+        records.sort_unstable_by_key(|record| record.id);
+        self.with_skus(records, |record| record.key).await
+    }
+
+    /// Reads records for the resident repository, which has no cache. Resident records are read
+    /// from Redis, because their database rows lack the orders that are not written back yet.
+    async fn read_without_cache(&self, keys: &[StockKey]) -> Result<Vec<StockRecord>, Error> {
+        let rows = self.store().read_together(keys).await?;
+        let read = |row: StockRow| async move {
+            if row.resident_epoch.is_none() {
+                return Ok(row.record);
+            }
+            self.repository().get(row.record.key).await
+        };
+        Ok(try_join_all(rows.into_iter().map(read)).await?)
+    }
+
+    /// Loads the records of the list into the cache, together with the variants of its SKUs.
+    pub(crate) async fn warm_up(self, list: WarmList) {
+        let Some(cache) = self.instance.cache().filter(|_| !list.is_empty()) else {
+            return;
+        };
+        let load = async {
+            self.variants_of(&list.skus).await?;
+            Ok::<_, Error>(cache.warm_list(&list).await?)
+        };
+        warm_up(cache, load).await;
     }
 
     /// Finishes requests in flight, releases leases and closes the connections, for all clones.

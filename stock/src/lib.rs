@@ -88,7 +88,6 @@ mod pinned_tls;
 mod redis;
 pub mod redis_address;
 pub mod repository;
-mod retention;
 #[cfg(feature = "service")]
 pub mod service;
 pub mod settings;

@@ -10,13 +10,12 @@
 )]
 
 mod environment;
-mod error;
-mod kinds;
 mod service;
 mod tokens;
 mod values;
 mod warm_list;
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,22 +24,19 @@ use clap::ArgAction;
 use http::HeaderValue;
 
 pub use self::environment::{Shown, shown, without_unusable_variables};
-pub use self::error::SettingsError;
-pub use self::kinds::{LogFormat, RepositoryKind};
 #[cfg(feature = "service")]
 pub(crate) use self::service::Advertise;
 pub(crate) use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
-pub use self::values::{Secret, TlsFiles};
+pub use self::values::{LogFormat, RepositoryKind, Secret, TlsFiles};
 pub(crate) use self::warm_list::{WarmEntry, WarmList, accept_skus};
 pub use redlock::RestartGuard;
-use redlock::node::split_urls;
+use redlock::node::{mask_urls, split_urls};
 
-use self::kinds::parse_choice;
 use self::values::{
-    number_parser, parse_address, parse_age, parse_host, parse_origin, parse_restart_guard,
-    parse_stock_key, parse_switch, seconds_parser,
+    number_parser, parse_address, parse_age, parse_choice, parse_host, parse_origin,
+    parse_restart_guard, parse_stock_key, parse_switch, seconds_parser,
 };
 use crate::domain::operation::StockKey;
 use crate::redis_address::{RedisAddress, is_bare_host};
@@ -291,6 +287,44 @@ impl Settings {
              a loopback address"
         );
         Err(SettingsError::new("STOCK_BIND", self.bind, reason))
+    }
+}
+
+/// A setting that is missing, or whose value cannot be used. Passwords in it are masked.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages say it")]
+pub enum SettingsError {
+    #[error("{variable} is not set: {reason}")]
+    NotSet {
+        variable: &'static str,
+        reason: String,
+    },
+    #[error("{variable}: `{value}` cannot be used: {reason}")]
+    Invalid {
+        variable: &'static str,
+        value: String,
+        reason: String,
+    },
+}
+
+impl SettingsError {
+    /// An error about a value that contains no secret.
+    pub fn new(
+        variable: &'static str,
+        value: impl fmt::Display,
+        reason: impl Into<String>,
+    ) -> Self {
+        Self::Invalid {
+            variable,
+            value: value.to_string(),
+            reason: reason.into(),
+        }
+    }
+
+    /// An error about the lock nodes. Shows no passwords.
+    pub fn of_nodes(nodes: &[String], reason: impl fmt::Display) -> Self {
+        let reason = format!("{reason}. A list has the form redis://host:port,redis://host:port");
+        Self::new("REDLOCK_NODES", mask_urls(&nodes.join(",")), reason)
     }
 }
 

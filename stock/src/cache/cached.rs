@@ -41,17 +41,6 @@ pub struct Cached {
     _task: Option<Arc<AbortOnDropHandle<RedisResult<Infallible>>>>,
 }
 
-/// Where warmed-up records came from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Warmed {
-    /// Records that Redis had.
-    pub redis: usize,
-    /// Records that came from the database.
-    pub database: usize,
-    /// Keys without a record, and resident records.
-    pub missing: usize,
-}
-
 impl Cached {
     /// Puts a cache in front of a repository. A task connects to Redis, for as long as a clone of
     /// this value lives.

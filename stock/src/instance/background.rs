@@ -1,5 +1,7 @@
-//! The background jobs of an instance.
+//! The background jobs of an instance, such as expiring holds, pruning the log and warming the
+//! cache.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,11 +11,10 @@ use tokio::time::sleep;
 
 use super::config::Config;
 use super::requirements::{SHARED_CACHE_NOTE_TTL, note_shared_cache, prepare_database};
-use crate::cache::Cached;
+use crate::cache::{Cached, Warmed};
 use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
 use crate::repository::StockRepository;
-use crate::retention;
 use crate::store::Store;
 use crate::store::feed::Head;
 
@@ -25,6 +26,13 @@ const DATABASE_HOST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long to wait before retrying after [`prepare_database`] fails.
 const PREPARE_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// The range of the pause between two passes that prune the log. The pause is random, so that
+/// instances rarely prune at the same time.
+const PRUNING_INTERVAL: Range<Duration> = Duration::from_secs(1_800)..Duration::from_secs(5_400);
+
+/// How long to wait for Redis before the cache is warmed.
+const WARM_UP_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state that the background jobs need.
 pub(super) struct BackgroundJobs {
@@ -48,7 +56,7 @@ impl BackgroundJobs {
             }
             tokio::join!(
                 expiry.run(),
-                retention::run(store.clone(), self.config.retention),
+                prune_periodically(store.clone(), self.config.retention),
                 advance_feed_head(&store),
                 self.clear_cache_on_data_loss(setbacks),
                 self.renew_shared_cache_note(&store),
@@ -94,5 +102,55 @@ async fn advance_feed_head(store: &Store) {
                 tracing::debug!(error = %chain(&error), "cannot advance the head of the change feed");
             }
         }
+    }
+}
+
+/// Deletes log entries and closed holds that are older than `retention`, at once and then about
+/// once an hour. Returns only if there is no `retention`.
+async fn prune_periodically(store: Arc<Store>, retention: Option<Duration>) {
+    let Some(retention) = retention else {
+        return;
+    };
+    loop {
+        prune(&store, retention).await;
+        sleep(rand::random_range(PRUNING_INTERVAL)).await;
+    }
+}
+
+async fn prune(store: &Store, retention: Duration) {
+    match store.prune_older_than(retention).await {
+        Ok((0, 0)) => {}
+        Ok((logs, holds)) => {
+            tracing::info!(logs, holds, "old log entries and closed holds were removed");
+        }
+        Err(error) => tracing::warn!(
+            error = %chain(&error),
+            "failed to delete old log entries"
+        ),
+    }
+}
+
+/// Waits until the cache is subscribed to updates from other instances, then runs `load` and logs
+/// the result. Loading any earlier would be wasted, because subscribing drops all cached records.
+pub(crate) async fn warm_up<E: std::error::Error + 'static>(
+    cache: &Cached,
+    load: impl Future<Output = Result<Warmed, E>>,
+) {
+    if !cache.connected(WARM_UP_CONNECT_TIMEOUT).await {
+        return tracing::warn!(
+            "skipping the cache warm-up, because this instance is not receiving cache updates from \
+             Redis"
+        );
+    }
+    match load.await {
+        Ok(Warmed {
+            redis,
+            database,
+            missing,
+        }) => tracing::info!(redis, database, missing, "the cache is warm"),
+        Err(error) => tracing::warn!(
+            error = %chain(&error),
+            "failed to warm the cache"
+        ),
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 
-use super::mode::Mode;
 use crate::domain::operation::StockKey;
 use crate::engine::Queuing;
 use crate::redis_address::RedisAddress;
@@ -38,6 +37,16 @@ pub(crate) struct Config {
     pub(crate) has_background_jobs: bool,
     /// True for a command that changes nothing.
     pub(crate) only_reads: bool,
+}
+
+/// The purpose of an instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Serves requests, with the lock nodes that all instances on the database share.
+    Service,
+    /// Runs the demo on separate records. Visitors can make in-process lock nodes fail. Leases are
+    /// short, so that failed nodes vote again soon.
+    Demo,
 }
 
 /// Where leases come from.

@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use redlock::{SimLink, SimNetwork, SimNode};
 
-use super::mode::Mode;
+use super::config::Mode;
 
 /// A lock node in this process.
 #[derive(Debug)]

@@ -6,9 +6,8 @@ use redlock::node::mask_urls;
 use redlock::{Builder, ConfigError, Redlock, RestartGuard, SimNode};
 use url::Url;
 
-use super::config::{Config, LockSource};
+use super::config::{Config, LockSource, Mode};
 use super::local_node::LocalNode;
-use super::mode::Mode;
 use crate::settings::{LEASE, SettingsError};
 use crate::store::LockNodes;
 

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::config::{Config, LockSource};
+use super::config::{Config, LockSource, Mode};
 use super::lock_nodes::{legacy_lock_nodes, lock_nodes};
-use super::mode::Mode;
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};

@@ -1,4 +1,4 @@
-//! Pages of records, log entries and holds, each with its SKU.
+//! Pages of records, log entries, holds and the change feed, with the SKU of each entry.
 
 use std::time::Instant;
 
@@ -12,6 +12,7 @@ use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{MAX_SKU, Sku, WithSku};
+use crate::store::feed::{ChangeCursor, Head};
 use crate::store::{Filter, Page, PageSize, PrefixSearch, Search};
 
 /// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
@@ -89,6 +90,12 @@ impl Selection {
             warehouse_id: None,
         }
     }
+}
+
+/// A page of the feed.
+pub(crate) struct ChangePage {
+    pub(crate) items: Vec<WithSku<NotedEntry>>,
+    pub(crate) next: ChangeCursor,
 }
 
 impl Inventory {
@@ -219,6 +226,32 @@ impl Inventory {
         let page = self.store().holds_in(&order_id, warehouse_id, cursor, size);
         let page = self.read_from_database(WriteBackScope::All, page).await?;
         self.page_with_skus(page, |hold| hold.key).await
+    }
+
+    /// Returns how far consumers can read the log. `earlier` is the result of the previous call.
+    pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, Error> {
+        Ok(self.store().feed_head(earlier).await?)
+    }
+
+    /// Returns the next page of changes between a cursor and the head, or `None` if some of them
+    /// have been pruned.
+    pub(crate) async fn changes(
+        &self,
+        after: &ChangeCursor,
+        head: &Head,
+    ) -> Result<Option<ChangePage>, Error> {
+        let changes = self.store().changes(after, head);
+        let Some(changes) = self
+            .read_from_database(WriteBackScope::Nothing, changes)
+            .await?
+        else {
+            return Ok(None);
+        };
+        let items = self.with_skus(changes.entries, |logged| logged.entry.key);
+        Ok(Some(ChangePage {
+            items: items.await?,
+            next: changes.next,
+        }))
     }
 
     async fn page_with_skus<T>(

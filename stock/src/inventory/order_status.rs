@@ -2,13 +2,11 @@
 
 use std::time::SystemTime;
 
-use super::Inventory;
 use super::error::Error;
 use super::order::Order;
-use super::order_totals::OrderTotals;
 use super::reads::WriteBackScope;
 use crate::domain::hold::Held;
-use crate::domain::hold_row::{HoldRow, history};
+use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::StockKey;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{Sku, WithSku};
@@ -97,28 +95,5 @@ fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
         refunded: row.totals.map(|totals| totals.refunded),
         expired: row.totals.map(|totals| totals.expired),
         returned: row.totals.map(|totals| totals.returned),
-    }
-}
-
-impl Inventory {
-    /// Adds context to an error: the order's totals if the order lacks the units, or the warehouses
-    /// that have the item if the record was not found.
-    pub(super) async fn explain_error(&self, error: Error) -> Error {
-        match error.order_id().cloned() {
-            Some(order_id) => self.add_order_totals(error, &order_id).await,
-            None => self.add_warehouse_hint(error).await,
-        }
-    }
-
-    /// Adds the totals of an order to an error. If they cannot be read, returns the read error
-    /// instead, because a rejection without the totals could make a shop refund a paid order.
-    pub(super) async fn add_order_totals(&self, error: Error, order_id: &OrderId) -> Error {
-        match Box::pin(self.store().all_holds(order_id)).await {
-            Ok(Some(holds)) => error
-                .with_totals(OrderTotals::of(&holds))
-                .with_explanation(history(&holds)),
-            Ok(None) => error,
-            Err(read_error) => read_error.into(),
-        }
     }
 }

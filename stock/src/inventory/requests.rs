@@ -1,17 +1,23 @@
-//! Applies requests, and finds the responses to earlier ones.
+//! Applies requests, explains their rejections, and finds the responses to earlier ones.
 
 use std::collections::HashMap;
 
 use super::Inventory;
 use super::error::Error;
+use super::order_totals::OrderTotals;
 use super::reads::WriteBackScope;
+use crate::domain::code::Code;
 use crate::domain::hold::Hold;
+use crate::domain::hold_row::history;
 use crate::domain::log::LogEntry;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, RequestId};
 use crate::domain::sku::WithSku;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::Job;
+
+/// The maximum number of warehouses to list in an error message.
+const MAX_LISTED_WAREHOUSES: usize = 10;
 
 /// The response to a request that was applied earlier.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +70,52 @@ impl Inventory {
             Err(job_error) => Err(Error::from_job_error(job_error, &[])),
         };
         results.map(to_answer).collect()
+    }
+
+    /// Adds context to an error: the order's totals if the order lacks the units, or the warehouses
+    /// that have the item if the record was not found.
+    pub(super) async fn explain_error(&self, error: Error) -> Error {
+        match error.order_id().cloned() {
+            Some(order_id) => self.add_order_totals(error, &order_id).await,
+            None => self.add_warehouse_hint(error).await,
+        }
+    }
+
+    /// Adds the totals of an order to an error. If they cannot be read, returns the read error
+    /// instead, because a rejection without the totals could make a shop refund a paid order.
+    pub(super) async fn add_order_totals(&self, error: Error, order_id: &OrderId) -> Error {
+        match Box::pin(self.store().all_holds(order_id)).await {
+            Ok(Some(holds)) => error
+                .with_totals(OrderTotals::of(&holds))
+                .with_explanation(history(&holds)),
+            Ok(None) => error,
+            Err(read_error) => read_error.into(),
+        }
+    }
+
+    /// Adds a hint to a `not_found` error that lists the warehouses in which the variant does
+    /// exist. The hint is optional, so the error is returned unchanged if the lookup fails.
+    async fn add_warehouse_hint(&self, error: Error) -> Error {
+        let Some(key) = error.key().filter(|_| error.code() == Code::NotFound) else {
+            return error;
+        };
+        let warehouses = match Box::pin(self.store().warehouses_of(key.variant_id)).await {
+            Ok(warehouses) if !warehouses.is_empty() => warehouses,
+            _ => return error,
+        };
+        let mut listed = Vec::from_iter(
+            warehouses
+                .iter()
+                .take(MAX_LISTED_WAREHOUSES)
+                .map(ToString::to_string),
+        );
+        if warehouses.len() > MAX_LISTED_WAREHOUSES {
+            listed.push("…".into());
+        }
+        let listed = listed.join(", ");
+        error.with_explanation(Some(format!(
+            "the item exists with `warehouse_id` {listed}"
+        )))
     }
 
     /// Returns the response to the request with this id. `None` if it was not applied yet: it may

@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::ValueEnum;
 
-use super::kinds::{choice_name, parse_choice};
+use super::values::{choice_name, parse_choice};
 use super::{Secret, SettingsError};
 
 const TOKENS_VARIABLE: &str = "STOCK_TOKENS";

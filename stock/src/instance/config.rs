@@ -131,7 +131,7 @@ impl Config {
         }
         if config.lacks_lock_nodes() {
             let reason =
-                "resident records need lock nodes, and in-process nodes work only with SQLite";
+                "resident records need lock nodes, and in-process nodes are for SQLite only";
             return Err(SettingsError::NotSet {
                 variable: "REDLOCK_NODES",
                 reason: reason.into(),

@@ -50,7 +50,7 @@ const STOCK: House = House {
         &["files", "forwarding"],
         &["inventory"],
         &["instance"],
-        &["expiry", "retention"],
+        &["expiry"],
         &["cache"],
         &["repository"],
         &["engine", "compat"],

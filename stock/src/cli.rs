@@ -45,16 +45,16 @@ const SERVICE_LOG: &str = "info,sqlx=error,redlock=warn,stock::service::layers=w
 const USAGE: u8 = 2;
 
 /// What replaces a configuration file.
-const NO_FILE: &str = "stock reads no configuration file. Give each of its settings as a variable \
-    or a flag, such as DATABASE_URL or --database-url for `database_url`. Without STOCK_CONFIG and \
-    --config, `stock config` lists them all";
+const NO_FILE: &str = "stock does not read a configuration file. Pass each setting as a variable \
+    or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the settings, \
+    run `stock config` without STOCK_CONFIG and --config";
 
 /// The end of `stock --help`.
 const STATUSES: &str = "\
 Exit status:
   0  success
-  1  failure, or a failed check (demo: the protected sale oversold; health: not ready; check and reconcile:
-     a record differs; import: a row is invalid or rejected)
+  1  failure, or a failed check (demo: the protected sale oversold; health: not ready; check and
+     reconcile: a record differs; import: a row is invalid or refused)
   2  invalid settings";
 
 /// An inventory service that never oversells, however many buyers want one item at once.

@@ -30,7 +30,7 @@ pub(crate) enum Cache {
     Clear(Clear),
     /// Loads records into the shared Redis.
     ///
-    /// With STOCK_CACHE_WARM each instance does this at its start, also for its own cache.
+    /// If STOCK_CACHE_WARM is set, each instance does this at startup, and fills its own cache too.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redis", "cache-warm"]))]
     Warm(Warm),
 }
@@ -65,9 +65,9 @@ pub(crate) struct Warm {
 pub(crate) enum Locks {
     /// Adopts REDLOCK_NODES as the new list of lock nodes.
     ///
-    /// From then on, instances start only with this list. Running instances keep their old one, so
-    /// restart them one after another. The database checks every change, so both lists may be in
-    /// use meanwhile.
+    /// From then on, instances refuse to start with any other list. Running instances keep their
+    /// old list, so restart them one at a time. It is safe to use both lists in the meantime,
+    /// because the database checks every change.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
     Adopt(Settings),
 }
@@ -76,7 +76,7 @@ pub(crate) enum Locks {
 pub(crate) enum Logs {
     /// Deletes old log entries and closed holds.
     ///
-    /// Their request ids are deleted, too. A request that is retried after that is applied again.
+    /// This also deletes their request ids, so retrying one of those requests applies it again.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
     Prune(Prune),
 }
@@ -158,7 +158,8 @@ async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
     let schema = store.schema_version().await;
     anyhow::ensure!(
         schema.with_context(|| url.to_string())? > 0,
-        "{url} has no tables of stock, so nothing was restored there; load the backup before you start an instance"
+        "{url} has no stock tables, so no backup was restored there; load the backup before you \
+         start an instance"
     );
     // Migrate the tables first, because the restored backup may come from an older version.
     if settings.migrates() {
@@ -167,7 +168,7 @@ async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
     store.end_cursors().await.with_context(|| url.to_string())?;
     store.close().await;
     say(format_args!(
-        "consumers of the changes of {url} get 410, and start again"
+        "consumers of the change feed of {url} will get 410, and must start over"
     ))?;
     Ok(())
 }
@@ -186,7 +187,7 @@ async fn warm(
     let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &near);
     anyhow::ensure!(
         cache.connected(CACHE_TIMEOUT).await,
-        "{address} does not answer"
+        "{address} does not respond"
     );
     let warmed = cache
         .warm_list(list)
@@ -194,7 +195,7 @@ async fn warm(
         .with_context(|| url.to_string())?;
     anyhow::ensure!(
         cache.flush(CACHE_TIMEOUT).await,
-        "the records cannot be written to {address}"
+        "failed to write the records to {address}"
     );
     store.close().await;
     Ok(warmed)
@@ -315,7 +316,8 @@ fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
     }
     let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);
     let reason = format!(
-        "this is in the future, because the database's clock says {now}; expected a past date (UTC) or an age like 90d"
+        "the time is in the future, because the database's clock says {now}; expected a past date \
+         (UTC) or an age like 90d"
     );
     Err(SettingsError::new("--before", time, reason))
 }

@@ -11,10 +11,11 @@ use crate::store::{DatabaseUrl, backup};
 
 /// Copies a SQLite database to a new file, even while the service is running.
 ///
-/// The copy shows one moment, and has every change that was committed before the command began.
+/// The copy is a consistent snapshot, and includes every change that was committed before the
+/// command started.
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
-    /// The file to write. It must not exist.
+    /// The file to create, which must not exist yet.
     file: PathBuf,
     #[command(flatten)]
     pub(crate) settings: Settings,
@@ -22,11 +23,11 @@ pub(crate) struct Backup {
 
 /// Replaces a SQLite database with a backup. Stop all instances first.
 ///
-/// The backup is checked before anything changes. The replaced database is kept next to the
-/// restored one.
+/// Checks the backup before changing anything, and keeps the replaced database next to the restored
+/// one.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
-    /// The file that `stock backup` has written.
+    /// A file created by `stock backup`.
     file: PathBuf,
     #[command(flatten)]
     pub(crate) settings: Settings,
@@ -66,7 +67,7 @@ impl Restore {
             ))?;
         }
         if self.settings.redis_host.is_some() {
-            say("Redis still has newer records: with resident, empty its database")?;
+            say("Redis still has newer records: if you use resident, empty the Redis database")?;
         }
         say("units that were sold after the backup are on sale again")?;
         say("before you start an instance, run `stock cache clear --restored` and `stock check`")?;
@@ -78,8 +79,9 @@ fn sqlite_file(settings: &Settings) -> Result<PathBuf, SettingsError> {
     match settings.database()? {
         DatabaseUrl::Sqlite(file) => Ok(file.path),
         server @ DatabaseUrl::MySql(_) => {
-            let reason = "this command is for SQLite; back up a server with `mysqldump --single-transaction \
-                          --loose-set-gtid-purged=OFF`, and restore it as docs/backup.md shows";
+            let reason = "this command is for SQLite only; back up a server with `mysqldump \
+                --single-transaction --loose-set-gtid-purged=OFF`, and restore it as \
+                docs/backup.md shows";
             Err(SettingsError::new("DATABASE_URL", server, reason))
         }
     }

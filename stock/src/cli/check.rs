@@ -13,8 +13,9 @@ use crate::store::{self, DatabaseUrl};
 
 /// Compares each record with its log and holds, even while the service is running.
 ///
-/// Reads the database as of one moment, and changes nothing. Names each record that differs, and
-/// then exits with status 1. A variant with two products is only a warning.
+/// Reads a consistent snapshot of the database, and changes nothing. If any records differ, it
+/// lists them and exits with status 1. A variant that belongs to two products only causes a
+/// warning.
 #[derive(Debug, Args)]
 pub(crate) struct Check {
     #[command(flatten)]
@@ -88,8 +89,8 @@ fn show(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
             variant,
             ids: [one, other],
         } => format!(
-            "warning: {} has the products {one} and {other}, and a limit counts each by itself; \
-             give it one with `stock import --regroup`",
+            "warning: {} has the products {one} and {other}, which per-customer limits count \
+             separately; move it to one product with `stock import --regroup`",
             name(&variant)
         ),
     };

@@ -16,8 +16,8 @@ use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
 /// instances first.
 ///
 /// Copies records, SKUs, orders and the log with its request ids, and then compares both sides.
-/// Fails if the source is in use, or changes meanwhile. No instance starts on an unfinished copy:
-/// run the command again.
+/// Fails if the source is in use, or changes during the copy. Instances refuse to start on an
+/// unfinished copy, so run the command again if it was interrupted.
 #[derive(Debug, Args)]
 pub(crate) struct CopyDatabase {
     /// The database to copy, such as sqlite:stock.db.
@@ -65,8 +65,8 @@ impl CopyDatabase {
     fn target(&self) -> Result<DatabaseUrl, SettingsError> {
         match self.settings.database()? {
             file @ DatabaseUrl::Sqlite(_) => {
-                let reason = "expected the empty MySQL or MariaDB database to copy into; \
-                              `stock backup` copies to a file";
+                let reason = "expected the empty MySQL or MariaDB database to copy into; to copy \
+                    to a file, use `stock backup`";
                 Err(SettingsError::new("DATABASE_URL", file, reason))
             }
             server @ DatabaseUrl::MySql(_) => Ok(server),

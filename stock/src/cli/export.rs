@@ -11,7 +11,7 @@ use crate::settings::Settings;
 
 /// Prints all records as CSV.
 ///
-/// For a stock take, fill in the column `counted`, and give the file to `stock import`.
+/// To record a stock count, fill in the `counted` column and pass the file to `stock import`.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]

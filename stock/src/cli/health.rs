@@ -44,7 +44,7 @@ impl Health {
         let asked = ask(address, tls.as_ref(), path);
         let (is_well, response) = tokio::time::timeout(Duration::from_secs(self.timeout), asked)
             .await
-            .with_context(|| format!("{address} does not answer within {} s", self.timeout))?
+            .with_context(|| format!("{address} did not respond within {} s", self.timeout))?
             .with_context(|| format!("{address} cannot be reached"))?;
         if is_well {
             say(response)?;
@@ -71,7 +71,10 @@ async fn ask(
     tls: Option<&TlsFiles>,
     path: &str,
 ) -> anyhow::Result<(bool, String)> {
-    ensure!(address.port() != 0, "STOCK_BIND names no port");
+    ensure!(
+        address.port() != 0,
+        "STOCK_BIND has port 0, so the service's port is unknown"
+    );
     let stream = TcpStream::connect(address).await?;
     match tls {
         None => speak(stream, address, path).await,

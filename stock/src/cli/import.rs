@@ -23,12 +23,12 @@ use crate::settings::{RepositoryKind, Secret, Settings};
 /// Creates and resets records from a CSV file, or adds a delivery. Without --apply, it only
 /// previews the changes.
 ///
-/// Reads the files of `stock export`, Shopify, WooCommerce, Magento and other systems, and any
-/// other with a header. Give it the settings of the running instances, so that their caches learn
-/// of the changes. The exit status is 1 if a row is invalid or rejected.
+/// Reads files from `stock export`, Shopify, WooCommerce, Magento and other systems, or any CSV
+/// file with a header line. Use the same settings as the running instances, so that their caches
+/// see the changes. The exit status is 1 if any row is invalid or refused.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
-    /// The file, or - for standard input.
+    /// The CSV file to import, or - for standard input.
     file: PathBuf,
     /// Apply the changes.
     #[arg(long)]
@@ -96,7 +96,7 @@ impl Import {
         let survey = Survey::take(inventory, file, self.from_line, || screen.advance());
         let survey = unless_interrupted(&mut signals, survey).await;
         let survey =
-            survey.with_context(|| format!("nothing of {} is applied", self.file_name()))?;
+            survey.with_context(|| format!("nothing from {} was applied", self.file_name()))?;
         let mut import = files::Import::new(inventory, file, &survey)?;
         let is_allowed = self.skip_invalid || !survey.has_invalid_rows;
         if self.apply && is_allowed {
@@ -140,7 +140,7 @@ impl Import {
             import.apply(&mut report).await.with_context(|| {
                 let stopped = self.stopped_after(done);
                 let last = report.last_line;
-                format!("{stopped}; some rows up to line {last} may be applied")
+                format!("{stopped}; some rows up to line {last} may have been applied")
             })?;
             done = report.last_line;
             screen.show(&report);
@@ -177,8 +177,8 @@ async fn unless_interrupted<T>(
     }
 }
 
-const STALE_CACHES: &str = "the Redis of the cache does not answer, so instances may show old \
-    levels for some minutes; run `stock cache clear` after the import";
+const STALE_CACHES: &str = "the shared cache does not respond, so instances may show stale stock \
+    levels for a few minutes; run `stock cache clear` after the import";
 
 fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or(

@@ -35,8 +35,8 @@ pub(super) fn explain_rejected_value(program: &Command, error: &clap::Error) -> 
 fn explain(variable: &str) -> Option<String> {
     std::env::var(variable).ok()?.ends_with('\r').then(|| {
         format!(
-            "{variable}: the value ends with a carriage return (\\r), as lines from Windows do; save the file of the \
-             settings with the line ends of Unix"
+            "{variable}: the value ends with a carriage return (\\r), as lines in Windows files \
+             do; save the settings file with Unix line endings"
         )
     })
 }

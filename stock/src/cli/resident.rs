@@ -26,9 +26,9 @@ const LAST_STEPS: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
-/// First writes waiting orders to the database. Also lists orders that were accepted, but that the
-/// database rejected later. Can run while instances sell. The exit status is 1 if a record
-/// disagrees or an order was rejected.
+/// Writes any waiting orders to the database first, and also lists accepted orders that the
+/// database later rejected. It is safe to run while instances are selling. The exit status is 1 if
+/// a record disagrees or an order was rejected.
 ///
 /// To compare records with their log and their holds, run `stock check`.
 #[derive(Debug, Args)]
@@ -42,7 +42,7 @@ pub(crate) struct Reconcile {
 pub(crate) enum Residents {
     /// Lists resident records, and any accepted orders that the database later rejected.
     ///
-    /// The exit status is 1 if there is such an order.
+    /// The exit status is 1 if the database rejected any order.
     #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
     List {
         #[command(flatten)]
@@ -51,7 +51,8 @@ pub(crate) enum Residents {
     /// Moves resident records from Redis back to the database, so that you can change
     /// STOCK_REPOSITORY.
     ///
-    /// Stop all instances first: an instance that still sells a record makes it resident again.
+    /// Stop all instances first, because an instance that is still selling a record makes it
+    /// resident again.
     #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
     Release {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
@@ -104,7 +105,8 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
         ))?;
     }
     say(
-        "this compares only Redis with the database; `stock check` compares records with their log and holds",
+        "this command only compares Redis with the database; `stock check` compares records with \
+         their log and holds",
     )?;
     Ok(if disagree == 0 && refused == 0 {
         ExitCode::SUCCESS

@@ -18,13 +18,13 @@ pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
 
 /// Runs the HTTP service.
 ///
-/// Migrates the database, and prints `listening on http://…` when it accepts requests. SIGTERM and
-/// Ctrl-C shut it down gracefully: requests in flight are finished, and locks released. After
-/// SIGTERM, /readyz first responds with 503 for STOCK_DRAIN, while requests are still served. A
-/// second signal ends the service at once. On Linux, SIGHUP acts like a first SIGTERM, unless it
-/// was ignored at the start.
+/// Migrates the database, and prints `listening on http://…` once it accepts requests. On SIGTERM
+/// or Ctrl-C, the service shuts down gracefully: it finishes the requests in flight and releases
+/// its locks. After SIGTERM, it first keeps serving for STOCK_DRAIN while /readyz responds with
+/// 503. A second signal stops the service immediately. On Linux, SIGHUP acts like a first SIGTERM,
+/// unless it was ignored at startup.
 ///
-/// Set passwords and tokens as variables: other users of this machine can see flags.
+/// Pass passwords and tokens as variables, because other users of this machine can see flags.
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
     #[command(flatten)]

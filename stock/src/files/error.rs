@@ -12,7 +12,7 @@ pub(crate) enum FileError {
     Io(#[from] io::Error),
     #[error("the file is empty")]
     Empty,
-    #[error("this is {0}; save it as CSV in UTF-8")]
+    #[error("the file is {0}; save it as CSV in UTF-8")]
     NoText(&'static str),
     #[error("the text is UTF-8, not {0}; leave out --encoding")]
     IsUtf8(&'static str),
@@ -24,13 +24,13 @@ pub(crate) enum FileError {
     #[error("line {line}: the row is longer than {limit} bytes")]
     LongRow { line: u64, limit: usize },
     #[error(
-        "line {line}: no column has the names of --warehouse; use --column warehouse=HEADER, or \
-         --warehouse NUMBER for the whole file"
+        "line {line}: --warehouse maps names, but no warehouse column was found; use --column \
+         warehouse=HEADER, or --warehouse NUMBER for the whole file"
     )]
     NoWarehouses { line: u64 },
-    #[error("line {line}: --regroup needs a column of products; use --column product_id=HEADER")]
+    #[error("line {line}: --regroup needs a product column; use --column product_id=HEADER")]
     NoProducts { line: u64 },
-    #[error("--column {0}= is for a count; with --add, use --column quantity=HEADER alone")]
+    #[error("--column {0}= is for a stock count; with --add, use only --column quantity=HEADER")]
     ColumnOfCount(&'static str),
     /// A second import could not move the units of a delivery to the right warehouse.
     #[error("{0}")]

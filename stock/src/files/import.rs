@@ -178,7 +178,8 @@ impl<'a> Import<'a> {
         let row = &entry.row()?.row;
         let units = row.quantity.or(row.expected)?;
         let cause = format!(
-            "line {first} also has {}, but differs in other cells. The quantity counts once. {}",
+            "line {first} also has {}, but differs in other cells, and the quantity counts only \
+             once. {}",
             row.name,
             self.file.advice_for_repeats()
         );

@@ -108,7 +108,7 @@ async fn follow_manual_on(server: &SqlServer) -> Operator {
     let cleared = operator.try_run("stock cache clear --restored").await;
     let said = String::from_utf8_lossy(&cleared.stderr);
     assert!(
-        !cleared.status.success() && said.contains("has no tables"),
+        !cleared.status.success() && said.contains("has no stock tables"),
         "{cleared:?}"
     );
     assert_eq!(server.query("stock", "SHOW TABLES").await.unwrap().len(), 0);

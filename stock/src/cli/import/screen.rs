@@ -130,7 +130,7 @@ impl<'a> Screen<'a> {
     pub(super) fn sum_up_planned(&mut self, survey: &Survey, is_allowed: bool) {
         self.end(survey);
         if self.room == 0 && self.tally.changes() > LISTED_ON_TERMINAL {
-            say("… and more changes, which are listed if the output is a file or a pipe");
+            say("… and more changes; to list them all, redirect the output to a file or a pipe");
         }
         say(self.summary(PLANNED));
         if !is_allowed && self.tally.changes() == 0 {
@@ -161,7 +161,8 @@ impl<'a> Screen<'a> {
         }
         if self.tally.is_blank() {
             complain(
-                "warning: no row has a quantity; --column quantity=HEADER reads another column",
+                "warning: no row has a quantity; to read another column, use --column \
+                 quantity=HEADER",
             );
         }
         self.count_absent(survey);
@@ -181,7 +182,7 @@ impl<'a> Screen<'a> {
             say(format_args!("{records}. --absent zero removes these units"));
         } else if let Some(line) = self.line_that_stops_removals(survey) {
             complain(format_args!(
-                "refused: {records}. But line {line} cannot be read and may be meant for such a \
+                "refused: {records}. But line {line} cannot be read and may refer to such a \
                  record, so --absent zero removes nothing"
             ));
         }

@@ -17,15 +17,14 @@ pub(super) fn advice(survey: &Survey) -> Option<String> {
         let stored = survey.stock.warehouses.iter().take(LISTED);
         let stored: Vec<_> = stored.map(ToString::to_string).collect();
         format!(
-            "The database has records in warehouse {}. Give each place its number from there, or an \
-             unused one if the place is new, as in {}",
+            "The database has records in warehouse {}. Give each location its existing number, or \
+             an unused number if it is new, as in {}",
             stored.join(", "),
             flag(first, "NUMBER")
         )
     };
     Some(format!(
-        "these warehouses need a number: {}. Orders take from warehouse 0 unless they name \
-         another. {advice}",
+        "these warehouses need a number: {}. Orders use warehouse 0 by default. {advice}",
         names.join(", ")
     ))
 }

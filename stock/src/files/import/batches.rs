@@ -208,8 +208,7 @@ impl Known {
             && !found.row.has_units()
             && products.is_none()
         {
-            let cause =
-                "the article does not exist, and the file has no quantity to create it with";
+            let cause = "the item does not exist, and the file has no quantity to create it with";
             return Err(found.row.problem(columns, found.row.name.role(), cause));
         }
         Ok(found)
@@ -221,7 +220,7 @@ impl Known {
             return Ok(());
         };
         if named != bound {
-            let cause = format!("the SKU of this row belongs to variant {bound}");
+            let cause = format!("this row's SKU belongs to variant {bound}");
             let cause = columns.about_ids(Role::VariantId, cause);
             return Err(found.row.problem(columns, Role::VariantId, cause));
         }
@@ -250,8 +249,8 @@ fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(
             let cause = match file.options.add {
                 Some(_) => columns.about_ids(Role::ProductId, cause),
                 None => format!(
-                    "{cause}; --regroup moves its variant to this product. With --create-only as \
-                     well, the record keeps its stock"
+                    "{cause}; --regroup moves its variant to this product. To keep the record's \
+                     stock, also pass --create-only"
                 ),
             };
             Err(row.problem(columns, Role::ProductId, cause))
@@ -263,9 +262,9 @@ fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(
                 _ => String::new(),
             };
             let cause = format!(
-                "the record does not exist, and these units of open orders would be sold again; \
-                 ship or cancel the orders first{advice}. To keep the orders, see \"Moving in with \
-                 open orders\" in recipes.md"
+                "the record does not exist, and creating it would put these units from open \
+                 orders on sale again; ship or cancel the orders first{advice}. To keep the \
+                 orders, see \"Moving in with open orders\" in recipes.md"
             );
             Err(columns.problem(row.line, Some(committed.position), committed.units, cause))
         }

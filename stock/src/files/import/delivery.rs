@@ -82,10 +82,10 @@ pub(super) fn other_quantity(
 ) -> Problem {
     let booked = booked.map(|units| format!(", {},", units.get()));
     let cause = format!(
-        "the delivery {} has already added another quantity{} to {}. If more units have \
-         arrived, book only the difference, in a file of its own and under a new id. From a \
+        "the delivery {} has already added another quantity{} to {}. If more units have arrived, \
+         book only the difference, in a separate file and under a new id. If the file shows a \
          running total, subtract all earlier parts, including those with other ids. If fewer have \
-         arrived, take the rest back with the operation `remove`",
+         arrived, take the surplus back with a `remove` operation",
         shown(delivery.as_str()),
         booked.unwrap_or_default(),
         row.name

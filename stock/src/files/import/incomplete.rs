@@ -45,8 +45,8 @@ impl Incomplete {
             for warehouse_id in [Some(name.warehouse_id), None] {
                 if let Some(line) = self.0.get(&(variant.clone(), warehouse_id)) {
                     let cause = format!(
-                        "the invalid line {line} may have further units of this record, and only \
-                         their whole sum is booked"
+                        "the invalid line {line} may have more units for this record, and a \
+                         record's rows can only be booked together"
                     );
                     return Err(found.row.problem(columns, name.role(), cause));
                 }

@@ -181,7 +181,7 @@ async fn rejection(
         if stock == quantity.get() && was_applied(inventory, record.key, expected).await? {
             return Ok(None);
         }
-        let cause = format!("{name} has a stock of {stock} by now: count it again");
+        let cause = format!("{name} now has a stock of {stock}: count it again");
         return Ok(Some(row.problem(columns, Role::Expected, cause)));
     }
     let is_rejected = quantity.get() < ordered_units(record)

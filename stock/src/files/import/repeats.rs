@@ -113,7 +113,7 @@ impl Units {
     pub(super) fn give_to(self, row: &mut Row, columns: &Columns) -> Result<(), Problem> {
         let checked = |units: Option<u64>| {
             units.map(Quantity::new).transpose().map_err(|error| {
-                let cause = format!("the sum of the rows of this record is too large: {error}");
+                let cause = format!("the sum of this record's rows is too large: {error}");
                 row.problem(columns, Role::Quantity, cause)
             })
         };
@@ -251,7 +251,7 @@ pub(super) fn contradiction(row: &Row, other: u64, role: Role, file: &StockFile)
         Role::Sku => "gives this variant another SKU",
         Role::ProductId => "gives this variant another product or SKU",
         _ => &format!(
-            "has the same record with other values. {}",
+            "has the same record with different values. {}",
             file.advice_for_repeats()
         ),
     };

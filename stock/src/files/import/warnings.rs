@@ -44,8 +44,8 @@ pub(super) fn second_product(entry: &Entry<Found>, file: &StockFile) -> Option<P
     let found = entry.row().filter(|found| found.record.is_none())?;
     let other = found.other_product.filter(|_| !file.options.regroup)?;
     let cause = format!(
-        "the variant has product {other} in another warehouse, and a limit counts each product \
-         separately"
+        "the variant has product {other} in another warehouse, and per-customer limits count each \
+         product separately"
     );
     let cause = match file.options.add {
         Some(_) => file.columns().about_ids(Role::ProductId, cause),
@@ -59,8 +59,8 @@ pub(super) fn second_product(entry: &Entry<Found>, file: &StockFile) -> Option<P
 pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
     plan.is_short.then(|| {
         let cause = format!(
-            "orders hold more of {}, and keep their units. These go on sale again if an order expires \
-             or is cancelled: then set the stock again",
+            "orders hold more of {} than this quantity, and keep their units. If an order expires \
+             or is cancelled, its units go back on sale, so set the stock again then",
             plan.row.name
         );
         let warning = plan.row.problem(columns, Role::Quantity, cause);
@@ -73,12 +73,12 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
     let row = &plan.row;
     if let Some(other) = survey.lookalikes.get(&row.line) {
         let mut cause = format!(
-            "this new SKU differs from {other} only in what typing, a spreadsheet or a wrong \
-             encoding can change; if it is the same article, correct it"
+            "this new SKU differs from {other} only in ways that a typo, a spreadsheet or the \
+             wrong encoding could explain; if it is the same item, correct the SKU"
         );
         if plan.adds.is_some() {
-            cause += ". If its units are already booked, take them back with the operation \
-                `remove`, and book only the corrected row, under a new id";
+            cause += ". If its units are already booked, take them back with a `remove` \
+                operation, and book only the corrected row, under a new id";
         }
         return Some(
             row.problem(columns, Role::Sku, cause)
@@ -98,7 +98,7 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
         return None;
     }
     let cause = format!(
-        "the count creates {}; check that a spreadsheet has not changed its name",
+        "the count creates {}; check that a spreadsheet has not changed its SKU or id",
         row.name
     );
     let warning = row.problem(columns, row.name.role(), cause);
@@ -146,7 +146,7 @@ fn shipped_units(
         None => "units may have been shipped",
     };
     let cause = format!(
-        "this raises {} from {}, and {shipments} since its stock was last set; if the file is \
+        "the row raises {} from {}, and {shipments} since its stock was last set; if the file is \
          older than that, add --create-only",
         plan.row.name,
         record.levels.stock()

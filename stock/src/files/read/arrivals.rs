@@ -52,8 +52,9 @@ impl<'a> ArrivalSearch<'a> {
         let guessed = self.columns.position(Role::Quantity)?;
         let quantity = shown(&headers[guessed]);
         Some(format!(
-            "{quantity} would be added to the stock, but {} may have what arrived: {}. If \
-             {quantity} has what arrived, and not a stock level or what was ordered, use {}",
+            "{quantity} would be added to the stock, but {} may show the delivered units: {}. If \
+             {quantity} shows the delivered units, rather than a stock level or the ordered \
+             quantity, use {}",
             shown(&headers[position]),
             self.columns.advice_for_arrival(position),
             self.columns.flag_or_placeholder(Role::Quantity, guessed)

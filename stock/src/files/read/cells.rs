@@ -23,23 +23,23 @@ use crate::files::error::Problem;
 
 const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id";
 
-const UNTRACKED: &str = "the other system does not count this article, but here its quantity of 0 \
-    means sold out; if it is for sale, enter its quantity";
+const UNTRACKED: &str = "the other system does not track this item, but a quantity of 0 means \
+    sold out here; if the item is for sale, enter its quantity";
 
 const NEGATIVE: &str = "a negative number; --negative zero reads it as 0";
 
-const SETS_COUNT: &str = "this sets the count to the number, and does not add it; to book a \
-    delivery, use --add ID";
+const SETS_COUNT: &str = "the import sets the stock to this number rather than adding it; to book \
+    a delivery, use --add ID";
 
 const NO_DELIVERY: &str = "no quantity; enter how many units have arrived, or 0";
 
-const SHORTFALL: &str = "this column is not read. If the row's quantity includes these units, they \
-    go on sale: subtract them, or name another column with --column quantity=HEADER";
+const SHORTFALL: &str = "this column is not read. If the row's quantity includes these units, \
+    they will go on sale, so subtract them, or name another column with --column quantity=HEADER";
 
 const KEEPS_STOCK: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
 
-const ROUNDED: &str = "the number lacks its last digits, which are read as zeros; if a spreadsheet \
-    has rounded it, format the column as plain numbers";
+const ROUNDED: &str = "the number's last digits are missing, and are read as zeros; if a \
+    spreadsheet has rounded it, format the column as plain numbers";
 
 /// The text of one row.
 pub(super) struct Cells<'a> {
@@ -247,7 +247,8 @@ impl<'a> Cells<'a> {
             return Ok(id);
         }
         if position.is_some() && text.is_empty() {
-            let cause = "no warehouse; fill it in, or give all such rows one, as in --warehouse 0";
+            let cause =
+                "no warehouse; fill it in, or set a default for such rows, as in --warehouse 0";
             return Err(self.problem(position, cause));
         }
         if self.is_unnumbered(text) {

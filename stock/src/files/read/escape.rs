@@ -60,9 +60,9 @@ fn damage(text: &str) -> Option<&'static str> {
     if is_scientific(text) {
         Some("a spreadsheet has rounded this number; format the column as text, and enter it again")
     } else if ERRORS.contains(&text) {
-        Some("this is the error of a formula")
+        Some("the cell holds a formula error")
     } else if sums::is_label(text) {
-        Some("this is the label of a row of sums")
+        Some("the cell looks like the label of a totals row")
     } else {
         None
     }

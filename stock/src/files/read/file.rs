@@ -85,8 +85,8 @@ impl StockFile {
         for places in &self.unread_places {
             let mut warning = places.warning(columns);
             if self.options.add.is_some() {
-                warning += ". If the delivery is already booked, first take its units back with \
-                    the operation `remove`, and then use a new id, or they are added twice";
+                warning += ". If the delivery is already booked, first take its units back with a \
+                    `remove` operation and then use a new id, or they will be added twice";
             }
             warnings.push(warning);
         }
@@ -99,8 +99,8 @@ impl StockFile {
     /// The advice for rows with one SKU. `--repeats add` comes last, because it would merge
     /// different items or warehouses.
     pub(crate) fn advice_for_repeats(&self) -> String {
-        let advice = "If these are different items, give each a SKU of its own. If it is one \
-            item in several places, --repeats add adds up the quantities";
+        let advice = "If these are different items, give each a SKU of its own. If they are one \
+            item in several places, use --repeats add to sum the quantities";
         let Some(&UnreadPlaces { position, .. }) = self.unread_places.first() else {
             return advice.to_owned();
         };

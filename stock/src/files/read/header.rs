@@ -42,8 +42,8 @@ impl Header {
         let header = &self.columns.headers()[self.columns.position(Role::Quantity)?];
         is_number(header).then(|| {
             format!(
-                "line {} is read as the header, but {} is a number. If that line is a row of data, \
-                 it is not imported: add a header line above it",
+                "line {} is read as the header, but {} is a number. If that line is a row of \
+                 data, it will not be imported, so add a header line above it",
                 self.line,
                 shown(header)
             )

@@ -36,7 +36,7 @@ pub(super) enum NumberError {
          point or --decimal comma"
     )]
     Ambiguous,
-    #[error("the number has another decimal mark than --decimal names")]
+    #[error("the number's decimal mark does not match --decimal")]
     OtherMark,
     #[error("a spreadsheet has rounded this number; format the column as text, and enter it again")]
     Rounded,

@@ -11,8 +11,8 @@ use crate::domain::operation::Id;
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
-    /// Add the quantities to the stock instead of replacing it, as a delivery with this id.
-    /// Repeating the import with the same id adds nothing twice.
+    /// Add the quantities to the stock instead of replacing it, as a delivery with this id. Each
+    /// id adds to a record only once, so you can safely repeat the import.
     #[arg(long, value_name = "ID", value_parser = delivery)]
     #[arg(conflicts_with_all = ["negative", "repeats", "absent", "below_committed", "create_only", "regroup"])]
     pub(crate) add: Option<Reference>,

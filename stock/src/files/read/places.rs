@@ -56,8 +56,8 @@ impl UnreadPlaces {
     pub(super) fn warning(&self, columns: &Columns) -> String {
         let examples = Vec::from_iter(self.examples.iter().map(|place| shown(place)));
         format!(
-            "the column {} has several places, such as {}, but is not read as the warehouse. Read \
-             it with {}, or ignore it with --column warehouse=",
+            "the column {} lists several locations, such as {}, but is not read as the warehouse. \
+             Read it with {}, or ignore it with --column warehouse=",
             shown(&columns.headers()[self.position]),
             examples.join(" and "),
             columns.flag_or_placeholder(Role::Warehouse, self.position)

@@ -1,6 +1,6 @@
 //! Recognises a cell with several SKUs, as Etsy writes it for a listing with variations.
 
-pub(super) const CAUSE: &str = "this looks like a list of SKUs with the sum of their quantities; \
+pub(super) const CAUSE: &str = "the cell looks like a list of SKUs that share one total quantity; \
     give each SKU a row of its own";
 
 /// Whether this is like `TEE-S,TEE-M` or `TEE-S; TEE-M`, and unlike `6,5Y` and `CAP, red`.

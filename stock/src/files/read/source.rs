@@ -53,7 +53,7 @@ impl Source {
         named: Option<&'static Encoding>,
     ) -> Result<Self, FileError> {
         let mut file = tempfile::tempfile().map_err(|error| {
-            let cause = format!("cannot make a temporary copy (set TMPDIR): {error}");
+            let cause = format!("cannot make a temporary copy of the input (set TMPDIR): {error}");
             io::Error::new(error.kind(), cause)
         })?;
         io::copy(&mut stream, &mut file)?;

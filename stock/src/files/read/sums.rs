@@ -2,11 +2,11 @@
 
 use crate::domain::operation::Quantity;
 
-pub(super) const CAUSE: &str = "this looks like a row of sums; delete it, or leave it out with \
-    --skip-invalid. If it is a SKU, put an apostrophe before it";
+pub(super) const CAUSE: &str = "the row looks like a totals row; delete it, or skip it with \
+    --skip-invalid. If its label is really a SKU, put an apostrophe before it";
 
-pub(super) const WARNING: &str =
-    "this may be a row of sums, because it has the total of the rows above; then delete it";
+pub(super) const WARNING: &str = "the row may be a totals row, because its quantity is the sum of the rows above; if so, \
+     delete it";
 
 /// NOTE: the export marks SKUs that are one of these, so a further label would make earlier exports
 /// invalid.

@@ -242,12 +242,8 @@ fn malformed_csv_rows_are_rejected_with_their_line_and_cause() {
         ("B,1,000,\n", "line 3", "expected 3 cells, found 4"),
         ("B\n", "line 3", "ends before the column `stock`"),
         (",2,\n", "line 3, column `sku`", "no SKU"),
-        ("Total,1,\n", "line 3", "a row of sums"),
-        (
-            "#REF!,1,\n",
-            "line 3, column `sku`",
-            "the error of a formula",
-        ),
+        ("Total,1,\n", "line 3", "a totals row"),
+        ("#REF!,1,\n", "line 3, column `sku`", "a formula error"),
         (
             "B\x1B[2J,1,\n",
             "line 3, column `sku`, value `B\\u{1b}[2J`",
@@ -284,12 +280,12 @@ fn malformed_csv_rows_are_rejected_with_their_line_and_cause() {
 fn workbooks_empty_files_and_unusable_csv_headers_are_rejected_with_the_cause() {
     assert_says(
         read(b"PK\x03\x04\x14\0"),
-        "this is a workbook",
+        "the file is a workbook",
         "save it as CSV",
     );
     assert_says(
         read(b"\xD0\xCF\x11\xE0\xA1"),
-        "this is an Excel workbook",
+        "the file is an Excel workbook",
         "CSV",
     );
     assert_says(read(" \n\n"), "the file is empty", "");

@@ -62,12 +62,12 @@ impl<'a> NameSearch<'a> {
     /// What to do about a row without a name.
     pub(super) fn into_advice(self) -> String {
         if self.has_named_row {
-            return "give the article a SKU, or leave out such rows with --skip-invalid".into();
+            return "give the item a SKU, or skip such rows with --skip-invalid".into();
         }
-        let advice = "no row has one, so fill in a SKU for each article";
+        let advice = "no row has one, so fill in a SKU for each item";
         let flag = |candidate: &Candidate| self.columns.flag(candidate.role, candidate.position);
         match self.candidates.iter().find_map(flag) {
-            Some(flag) => format!("{advice}, or name the articles with {flag}"),
+            Some(flag) => format!("{advice}, or identify the items with {flag}"),
             None => advice.into(),
         }
     }

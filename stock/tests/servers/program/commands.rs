@@ -187,7 +187,7 @@ async fn the_health_command_reports_the_state_of_the_instance_at_the_bind_addres
     program.signal(Signal::STOP);
     let (status, [_, err]) = ask(&here, &["--live", "--timeout", "1"]).await;
     assert!(
-        status == Some(1) && err.contains("does not answer within 1 s"),
+        status == Some(1) && err.contains("did not respond within 1 s"),
         "{err}"
     );
     program.signal(Signal::CONT);

@@ -249,7 +249,7 @@ async fn an_import_warns_if_the_redis_of_the_cache_is_unreachable() {
     shop.apply("sku,stock\nA,1\n").await;
     let said = shop.apply("sku,stock\nA,2\n").await;
     said.is(0, "0 created, 1 reset, 0 unchanged")
-        .complains("warning: the Redis of the cache", "stock cache clear");
+        .complains("warning: the shared cache", "stock cache clear");
 }
 
 #[tokio::test]

@@ -151,7 +151,7 @@ async fn an_import_rejects_rows_that_contradict_the_database_or_have_committed_u
         )
         .complains(
             "invalid: line 5, column `Committed (not editable)`, value `2`",
-            "sold again",
+            "on sale again",
         );
 }
 

@@ -5,8 +5,8 @@ use crate::files::error::{Problem, shown};
 use crate::files::read::columns::Role;
 use crate::files::read::table::Doubt;
 
-const BROKEN: &str = "a quote is never closed, or text follows it; write a quote inside a quoted \
-    cell twice, or add --quotes text if the file quotes no cells";
+const BROKEN: &str = "a quote is never closed, or text follows it; double any quote inside a \
+    quoted cell, or add --quotes text if the file does not quote its cells";
 
 const HOLDS_ROWS: &str = "a quoted cell holds whole rows; add --quotes text if its quotes belong \
     to the text, or --quotes csv if it is one cell";
@@ -14,11 +14,11 @@ const HOLDS_ROWS: &str = "a quoted cell holds whole rows; add --quotes text if i
 const MAY_HOLD_ROWS: &str = "a quoted cell may hold whole rows, which are not read; add --quotes \
     text if its quotes belong to the text, or --quotes csv if it is one cell";
 
-const REPAIRED: &str = "a quote is not closed or not written twice, and is read as text; check \
-    that the file is whole";
+const REPAIRED: &str =
+    "a quote is not closed or not doubled, so it is read as text; check that the file is complete";
 
-const SHORT: &str = "this is read as the quantity, but the row has fewer cells than the header; if \
-    the value belongs to another column, add the missing cells";
+const SHORT: &str = "this value is read as the quantity, but the row has fewer cells than the \
+    header; if the value belongs to another column, add the missing cells";
 
 impl Cells<'_> {
     /// Rejects a row whose cells are in wrong columns, or may be.
@@ -38,7 +38,10 @@ impl Cells<'_> {
             format!("expected {expected} cells, found {found}; {quotes}")
         } else if let Some(lacking) = headers.get(found).filter(|_| !self.columns.can_read(found)) {
             let lacking = shown(lacking);
-            format!("the row ends before the column {lacking}; add its cells, or delete the row")
+            format!(
+                "the row ends before the column {lacking}; add the missing cells, or delete \
+                the row"
+            )
         } else if beyond.any(|cell| !cell.is_empty()) {
             format!("a value is in a column without a header; {quotes}")
         } else {

@@ -103,8 +103,8 @@ impl Columns {
     /// Says how to read the units of a delivery from this column.
     pub(in crate::files::read) fn advice_for_arrival(&self, position: usize) -> String {
         format!(
-            "if {} has the units that this delivery adds, use {}. If it has something else, such \
-             as a date or a running total, name another column",
+            "if {} has the units that this delivery adds, use {}. If it holds something else, \
+             such as a date or a running total, name another column",
             shown(&self.headers[position]),
             self.flag_or_placeholder(Role::Quantity, position)
         )

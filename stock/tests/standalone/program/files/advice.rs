@@ -159,7 +159,7 @@ async fn an_import_without_skus_suggests_a_column_that_identifies_each_row() {
 async fn an_import_without_any_identifying_column_advises_filling_in_skus() {
     let shop = Shop::sqlite();
     let said = shop.apply("Handle,SKU,qty,EAN\nhat,,4,1\nhat,,5,\n").await;
-    said.complains("invalid: line 2", "fill in a SKU for each article");
+    said.complains("invalid: line 2", "fill in a SKU for each item");
     assert!(!format!("{said:?}").contains("--"), "{said:#?}");
     shop.apply("Handle,SKU,qty,EAN\nhat,M,4,1\nhat,L,5,\n")
         .await
@@ -226,7 +226,7 @@ async fn an_import_of_a_sellable_column_accepts_rows_with_reserved_units() {
 
     let count = "SKU;On hand;Reserved;Found\nC;10;2;9\n";
     let said = shop.import(count, &["--column", "quantity=Found"]).await;
-    said.complains("invalid: line 2", "would be sold again");
+    said.complains("invalid: line 2", "from open orders on sale again");
 }
 
 #[tokio::test]

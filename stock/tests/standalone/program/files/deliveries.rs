@@ -256,7 +256,8 @@ async fn an_import_that_looks_like_a_delivery_suggests_the_add_flag() {
         .complains("stock: ", "--add ID");
     for (flags, cell) in [(&[][..], "+12"), (&["--apply"], "'+12")] {
         let said = shop.import(format!("sku,qty\nMUG,{cell}\n"), flags).await;
-        let start = format!("warning: line 2, column `qty`, value `{cell}`: this sets the count");
+        let start =
+            format!("warning: line 2, column `qty`, value `{cell}`: the import sets the stock");
         said.complains(&start, "--add ID").has_messages(1);
     }
     assert_eq!(shop.levels().await, levels(&[("MUG", 12), ("TEE", 10)]));

@@ -107,7 +107,7 @@ async fn an_import_rejects_or_warns_about_a_totals_row() {
         "Total,9",
     ] {
         let said = Shop::sqlite().import(format!("{rows}{last}\n"), &[]).await;
-        said.complains("invalid: line 4", "a row of sums")
+        said.complains("invalid: line 4", "a totals row")
             .has_messages(1);
     }
     let said = Shop::sqlite()
@@ -117,7 +117,7 @@ async fn an_import_rejects_or_warns_about_a_totals_row() {
     let said = Shop::sqlite()
         .import("sku,qty\nA,4\nSUM-1,5\n合計,9\n", &[])
         .await;
-    said.complains("warning: line 4", "may be a row of sums")
+    said.complains("warning: line 4", "may be a totals row")
         .has_messages(1);
 }
 

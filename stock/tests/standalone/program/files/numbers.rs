@@ -47,7 +47,7 @@ async fn an_import_with_an_ambiguous_decimal_mark_needs_the_decimal_flag() {
     let comma = plan(&cells, &["--decimal", "comma"]).await;
     assert_eq!(quantities(comma.is_clean()), [1, 2_000]);
     let wrong = plan(&["2.000", "0.000"], &["--decimal", "comma"]).await;
-    wrong.complains("invalid: line 3", "another decimal mark");
+    wrong.complains("invalid: line 3", "decimal mark does not match");
 }
 
 #[tokio::test]
@@ -55,7 +55,7 @@ async fn an_import_reads_scientific_notation_and_rejects_rounded_values() {
     let exact = plan(&["1E+00", "1.2E+01", "1.500000e+03", "0E-10"], &[]).await;
     assert_eq!(quantities(exact.is_clean()), [1, 12, 1_500, 0]);
     let padded = plan(&["1.23E+05"], &[]).await;
-    padded.complains("warning: line 2", "lacks its last digits");
+    padded.complains("warning: line 2", "last digits are missing");
     assert_eq!(quantities(&padded), [123_000]);
     let said = plan(&["1.25E+01", "1.23457E+17"], &[]).await;
     said.complains("invalid: line 2", "not a whole number")

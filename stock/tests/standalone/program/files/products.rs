@@ -70,7 +70,7 @@ async fn a_regroup_import_with_conflicting_or_invalid_products_changes_nothing()
         ),
         (
             "sku,product_id\nA,6\nTYPO,6\n",
-            "`TYPO`: the article does not exist",
+            "`TYPO`: the item does not exist",
         ),
         ("sku,product_id\nA,shirts\n", "not a number"),
         ("sku,group,qty\nA,6,1\n", "--column product_id="),

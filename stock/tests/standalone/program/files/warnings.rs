@@ -39,7 +39,12 @@ async fn each_kind_of_import_warning_is_printed_once_with_its_number_of_rows() {
             "--column=available=free",
             "only available units",
         ),
-        ("sku,shelf,stock", "Tee-#,a,8\nTee-#,b,8", "", "counts once"),
+        (
+            "sku,shelf,stock",
+            "Tee-#,a,8\nTee-#,b,8",
+            "",
+            "counts only once",
+        ),
         (
             "sku,warehouse,product_id,stock",
             "Tee-#,1,99,1",

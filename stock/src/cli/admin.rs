@@ -7,6 +7,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use redlock::Redlock;
 
+use super::command_inventory::CACHE_TIMEOUT;
 use super::help;
 use super::output::say;
 use crate::cache::{self, Cached, Warmed};
@@ -15,9 +16,6 @@ use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
 use crate::settings::{Settings, SettingsError, WarmEntry, WarmList, accept_skus};
 use crate::store::{self, DatabaseUrl, Store};
-
-/// How long to wait for the Redis of the cache.
-const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How far `--before` may be ahead of the database's clock, so that a script can pass its own
 /// current time.

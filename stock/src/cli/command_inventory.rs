@@ -19,8 +19,8 @@ pub(super) const FLAG_PREFIXES: &[&str] = &[
     "repository",
 ];
 
-/// How long to wait for the Redis of the cache.
-const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a command waits for the shared cache to respond.
+pub(super) const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Like [`open`], for a command that only reads: tables of an older version are rejected, not
 /// migrated.

@@ -32,25 +32,26 @@ use crate::settings::{
 };
 
 /// The default log filter. sqlx would warn of every wait for a busy row.
-const LOG: &str = "warn,sqlx=error,redlock=error";
+const DEFAULT_LOG_FILTER: &str = "warn,sqlx=error,redlock=error";
 
 /// The default log filter of the demo, which itself reports the failures of lock nodes and
 /// instances.
-const DEMO_LOG: &str = "warn,sqlx=error,redlock=error,stock::engine=error,stock::forwarding=error";
+const DEMO_LOG_FILTER: &str =
+    "warn,sqlx=error,redlock=error,stock::engine=error,stock::forwarding=error";
 
 /// The default log filter of a service. It leaves out single requests.
-const SERVICE_LOG: &str = "info,sqlx=error,redlock=warn,stock::service::layers=warn";
+const SERVICE_LOG_FILTER: &str = "info,sqlx=error,redlock=warn,stock::service::layers=warn";
 
 /// Exit status for an invalid setting, the same as for an unknown flag.
-const USAGE: u8 = 2;
+const USAGE_EXIT_STATUS: u8 = 2;
 
 /// What replaces a configuration file.
-const NO_FILE: &str = "stock does not read a configuration file. Pass each setting as a variable \
+const CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as a variable \
     or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the settings, \
     run `stock config` without STOCK_CONFIG and --config";
 
 /// The end of `stock --help`.
-const STATUSES: &str = "\
+const EXIT_STATUS_HELP: &str = "\
 Exit status:
   0  success
   1  failure, or a failed check (demo: the protected sale oversold; health: not ready; check and
@@ -59,7 +60,7 @@ Exit status:
 
 /// An inventory service that never oversells, however many buyers want one item at once.
 #[derive(Debug, Parser)]
-#[command(version, arg_required_else_help = true, after_help = STATUSES)]
+#[command(version, arg_required_else_help = true, after_help = EXIT_STATUS_HELP)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -132,7 +133,9 @@ impl Command {
             Self::Locks(locks) => locks.settings().clone(),
             Self::Logs(logs) => logs.settings().clone(),
             // Take the settings from the environment alone, because the demo has no flags for them.
-            Self::Demo(_) => Settings::from_env().unwrap_or_else(|error| misused(&error)),
+            Self::Demo(_) => {
+                Settings::from_env().unwrap_or_else(|error| exit_with_usage_error(&error))
+            }
         }
     }
 
@@ -150,20 +153,20 @@ impl Command {
 /// Runs the command that the arguments name.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    if let Some(name) = configuration_file() {
-        logging::report(&format!("{name} cannot be used: {NO_FILE}"));
-        return ExitCode::from(USAGE);
+    if let Some(name) = config_file_option() {
+        logging::report_error(&format!("{name} cannot be used: {CONFIG_FILE_ADVICE}"));
+        return ExitCode::from(USAGE_EXIT_STATUS);
     }
     let matches = without_unusable_variables(Cli::command())
         .try_get_matches()
-        .unwrap_or_else(|error| misused(&error));
+        .unwrap_or_else(|error| exit_with_usage_error(&error));
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match run(cli.command, &matches).await {
         Ok(status) => status,
         Err(error) => {
-            logging::report(&chain(&*error));
+            logging::report_error(&chain(&*error));
             if error.is::<SettingsError>() {
-                return ExitCode::from(USAGE);
+                return ExitCode::from(USAGE_EXIT_STATUS);
             }
             ExitCode::FAILURE
         }
@@ -172,7 +175,7 @@ pub async fn main() -> ExitCode {
 
 /// The variable or flag that names a configuration file, as the first release had it. If it were
 /// ignored, the service would start on an empty database and without its token.
-fn configuration_file() -> Option<&'static str> {
+fn config_file_option() -> Option<&'static str> {
     let is_flag = |word: &str| word == "--config" || word.starts_with("--config=");
     if std::env::args_os().any(|word| is_flag(&word.to_string_lossy())) {
         return Some("--config");
@@ -183,14 +186,14 @@ fn configuration_file() -> Option<&'static str> {
 
 /// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs
 /// with a password.
-fn misused(error: &clap::Error) -> ! {
-    if let Some(message) = line_ends::explain_rejected_value(&Cli::command(), error) {
-        logging::report(&message);
-        std::process::exit(USAGE.into());
+fn exit_with_usage_error(error: &clap::Error) -> ! {
+    if let Some(message) = line_ends::explain_carriage_return(&Cli::command(), error) {
+        logging::report_error(&message);
+        std::process::exit(USAGE_EXIT_STATUS.into());
     }
     let plain = error.to_string();
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
-    let hidden = words
+    let masked = words
         .filter(|word| word.contains('@') || Tokens::may_be_in(word))
         .fold(plain.clone(), |text, word| {
             let value = word
@@ -200,14 +203,14 @@ fn misused(error: &clap::Error) -> ! {
             text.replace(value, "***")
         });
     if error.use_stderr() && logging::is_json() {
-        logging::report(hidden.trim_end());
+        logging::report_error(masked.trim_end());
         std::process::exit(error.exit_code());
     }
-    if hidden == plain {
+    if masked == plain {
         error.exit();
     }
-    output::complain(hidden.trim_end());
-    std::process::exit(USAGE.into())
+    output::eprint_line(masked.trim_end());
+    std::process::exit(USAGE_EXIT_STATUS.into())
 }
 
 async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode> {
@@ -217,15 +220,15 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         settings.accepted_tokens()?;
     }
     let filter = match command {
-        Command::Serve(_) => SERVICE_LOG,
-        Command::Demo(_) => DEMO_LOG,
-        _ => LOG,
+        Command::Serve(_) => SERVICE_LOG_FILTER,
+        Command::Demo(_) => DEMO_LOG_FILTER,
+        _ => DEFAULT_LOG_FILTER,
     };
     logging::start(&settings, filter)?;
     if matches!(command, Command::Serve(_)) {
         tracing::info!(version = env!("CARGO_PKG_VERSION"), "starting");
     }
-    line_ends::warn();
+    line_ends::warn_about_carriage_returns();
     match command {
         Command::Serve(serve) => return serve::serve(&serve.settings).await,
         Command::Demo(demo) => return demo.run(settings).await,
@@ -234,7 +237,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         Command::Check(check) => return check.run().await,
         Command::Reconcile(_) => return resident::reconcile(&settings).await,
         Command::Residents(residents) => return residents.run(&settings).await,
-        Command::Config(show) => show::show(
+        Command::Config(show) => show::print_config(
             matches.subcommand_matches("config").unwrap_or(matches),
             show.json,
         )?,

@@ -8,9 +8,9 @@ mod export;
 mod import;
 mod read;
 
-pub(crate) use self::error::{Problem, Topic, argument, shown};
+pub(crate) use self::error::{Problem, Topic, quoted, shell_argument};
 pub(crate) use self::export::export;
-pub(crate) use self::import::{Import, Outcome, Report, Survey};
+pub(crate) use self::import::{BatchReport, Import, RowOutcome, Survey};
 pub(crate) use self::read::file::StockFile;
 pub(crate) use self::read::options::{Absent, Options};
 pub(crate) use self::read::source::Source;

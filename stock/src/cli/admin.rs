@@ -83,7 +83,7 @@ pub(crate) enum Logs {
 pub(crate) struct Prune {
     /// Delete anything older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age such as
     /// 90d (m means minutes).
-    #[arg(long, value_parser = cutoff)]
+    #[arg(long, value_parser = parse_cutoff)]
     before: Cutoff,
     #[command(flatten)]
     settings: Settings,
@@ -113,7 +113,7 @@ impl Cache {
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let address = settings.redis()?;
         if let Self::Clear(Clear { restored: true, .. }) = self {
-            end_cursors(settings).await?;
+            invalidate_cursors(settings).await?;
             if address.is_none() {
                 return Ok(());
             }
@@ -141,7 +141,7 @@ impl Cache {
                     redis,
                     database,
                     missing,
-                } = warm(settings, &address, list).await?;
+                } = warm_cache(settings, &address, list).await?;
                 say(format_args!(
                     "{database} records loaded into {address}, {redis} were already there, {missing} do not exist"
                 ))?;
@@ -151,8 +151,8 @@ impl Cache {
     }
 }
 
-async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
-    let (url, store) = open_existing(settings).await?;
+async fn invalidate_cursors(settings: &Settings) -> anyhow::Result<()> {
+    let (url, store) = open_existing_store(settings).await?;
     let schema = store.schema_version().await;
     anyhow::ensure!(
         schema.with_context(|| url.to_string())? > 0,
@@ -172,17 +172,17 @@ async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
 }
 
 /// Loads the records through a cache that exists only for this command.
-async fn warm(
+async fn warm_cache(
     settings: &Settings,
     address: &RedisAddress,
     list: &WarmList,
 ) -> anyhow::Result<Warmed> {
-    let (url, store) = open_existing(settings).await?;
-    let near = cache::Settings {
+    let (url, store) = open_existing_store(settings).await?;
+    let cache_settings = cache::Settings {
         redis: Some(address.clone()),
         ..cache::Settings::default()
     };
-    let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &near);
+    let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &cache_settings);
     anyhow::ensure!(
         cache.connected(CACHE_TIMEOUT).await,
         "{address} does not respond"
@@ -223,7 +223,7 @@ impl Locks {
                 .build()
                 .map_err(|error| SettingsError::of_nodes(&nodes, error))?;
         }
-        let (url, store) = open_existing(settings).await?;
+        let (url, store) = open_existing_store(settings).await?;
         store
             .adopt_lock_nodes(&lock_nodes(&nodes))
             .await
@@ -249,7 +249,7 @@ impl Logs {
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let Self::Prune(Prune { before, .. }) = self;
-        let (url, store) = open_existing(settings).await?;
+        let (url, store) = open_existing_store(settings).await?;
         let pruned = match *before {
             Cutoff::Time(time) => {
                 let now = store.now().await.with_context(|| url.to_string())?;
@@ -269,7 +269,7 @@ impl Logs {
 
 /// `stock migrate`: creates or updates the tables.
 pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
-    let (url, store) = open(settings).await?;
+    let (url, store) = open_store(settings).await?;
     store.migrate().await.with_context(|| url.to_string())?;
     store.close().await;
     say(format_args!("{url} is up to date"))?;
@@ -277,7 +277,7 @@ pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
 }
 
 /// Opens the database, but does not create a missing SQLite file.
-async fn open_existing(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
+async fn open_existing_store(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
     if let DatabaseUrl::Sqlite(file) = settings.database()?
         && matches!(file.path.try_exists(), Ok(false))
     {
@@ -286,10 +286,10 @@ async fn open_existing(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<
             file.path.display()
         );
     }
-    open(settings).await
+    open_store(settings).await
 }
 
-async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
+async fn open_store(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
     let url = settings.database()?;
     let store = store::open(&url)
         .await
@@ -298,7 +298,7 @@ async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> 
 }
 
 /// Parses a date, a time or an age.
-fn cutoff(text: &str) -> Result<Cutoff, &'static str> {
+fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
     let midnight = format!("{text}T00:00:00Z");
     humantime::parse_rfc3339_weak(text)
         .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
@@ -327,11 +327,14 @@ mod tests {
     #[test]
     fn the_prune_cutoff_is_parsed_from_a_date_a_timestamp_or_an_age() {
         let time = |seconds| Cutoff::Time(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
-        assert_eq!(cutoff("1970-01-02"), Ok(time(86_400)));
-        assert_eq!(cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
-        assert_eq!(cutoff("1h"), Ok(Cutoff::Age(Duration::from_secs(3_600))));
+        assert_eq!(parse_cutoff("1970-01-02"), Ok(time(86_400)));
+        assert_eq!(parse_cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
+        assert_eq!(
+            parse_cutoff("1h"),
+            Ok(Cutoff::Age(Duration::from_secs(3_600)))
+        );
         for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
-            assert!(cutoff(nonsense).is_err(), "{nonsense}");
+            assert!(parse_cutoff(nonsense).is_err(), "{nonsense}");
         }
     }
 

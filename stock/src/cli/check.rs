@@ -57,14 +57,14 @@ async fn check_with_progress(url: &DatabaseUrl) -> anyhow::Result<Summary> {
     let store = store::open_for_reading(url).await?;
     let style = ProgressStyle::with_template("{msg:11} {wide_bar} {human_pos} rows")?;
     let bar = ProgressBar::no_length().with_style(style);
-    let checked = check::check(&store, |event| show(event, &bar)).await;
+    let checked = check::check(&store, |event| show_event(event, &bar)).await;
     bar.finish_and_clear();
     store.close().await;
     checked
 }
 
 /// The bar is hidden unless standard error is a terminal.
-fn show(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
+fn show_event(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
     let text = match event {
         Event::Read { what, rows } => {
             bar.set_message(what);
@@ -81,8 +81,10 @@ fn show(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
             warehouse_id,
             differences,
         } => {
-            let record = format!("{} in warehouse {warehouse_id}", name(&variant));
-            let lines = differences.iter().map(|it| format!("{record}: {it}"));
+            let record = format!("{} in warehouse {warehouse_id}", variant_label(&variant));
+            let lines = differences
+                .iter()
+                .map(|difference| format!("{record}: {difference}"));
             Vec::from_iter(lines).join("\n")
         }
         Event::SeveralProducts {
@@ -91,13 +93,13 @@ fn show(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
         } => format!(
             "warning: {} has the products {one} and {other}, which per-customer limits count \
              separately; move it to one product with `stock import --regroup`",
-            name(&variant)
+            variant_label(&variant)
         ),
     };
     bar.suspend(|| say(text))
 }
 
-fn name(Variant { id, sku }: &Variant) -> String {
+fn variant_label(Variant { id, sku }: &Variant) -> String {
     match sku {
         Some(sku) => format!("{sku} (variant {id})"),
         None => format!("variant {id}"),

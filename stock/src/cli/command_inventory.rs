@@ -24,11 +24,11 @@ pub(super) const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Like [`open`], for a command that only reads: tables of an older version are rejected, not
 /// migrated.
-pub(super) async fn open_to_read(settings: &Settings) -> anyhow::Result<Inventory> {
+pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Inventory> {
     let config = Config {
         migrates: false,
         only_reads: true,
-        ..config(settings)?
+        ..command_config(settings)?
     };
     open_with(&config).await
 }
@@ -36,10 +36,10 @@ pub(super) async fn open_to_read(settings: &Settings) -> anyhow::Result<Inventor
 /// Opens the inventory, and waits until the database has the orders that were acknowledged so far.
 /// Expired holds and old log entries are left to the instances.
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
-    open_with(&config(settings)?).await
+    open_with(&command_config(settings)?).await
 }
 
-fn config(settings: &Settings) -> anyhow::Result<Config> {
+fn command_config(settings: &Settings) -> anyhow::Result<Config> {
     let mut settings = settings.clone();
     // Use the database's row locks instead of Redlock. Only a request for a single record takes a
     // Redlock lease, and a command's requests have many records. So the lock nodes would only be
@@ -64,7 +64,7 @@ async fn open_with(config: &Config) -> anyhow::Result<Inventory> {
 
 /// Waits until the shared Redis has told the instances of all changes so far. False if it does not
 /// respond.
-pub(super) async fn tell_caches(inventory: &Inventory) -> bool {
+pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
     match inventory.instance().cache() {
         Some(cache) => cache.flush(CACHE_TIMEOUT).await,
         None => true,
@@ -72,14 +72,14 @@ pub(super) async fn tell_caches(inventory: &Inventory) -> bool {
 }
 
 /// Waits until instances without a shared Redis have dropped the records that they had cached.
-pub(super) async fn outwait_caches(settings: &Settings) {
+pub(super) async fn wait_for_cache_expiry(settings: &Settings) {
     if settings.redis_host.is_none() {
         tokio::time::sleep(cache::Settings::default().blind).await;
     }
 }
 
 /// The SQLite file of these settings, if it does not exist.
-pub(super) fn missing_file(settings: &Settings) -> anyhow::Result<Option<PathBuf>> {
+pub(super) fn missing_sqlite_file(settings: &Settings) -> anyhow::Result<Option<PathBuf>> {
     Ok(match settings.database()? {
         DatabaseUrl::Sqlite(file) if matches!(file.path.try_exists(), Ok(false)) => Some(file.path),
         _ => None,

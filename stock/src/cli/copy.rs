@@ -36,7 +36,7 @@ impl CopyDatabase {
         let store = store.with_context(|| format!("{url} cannot be opened"))?;
         let style = ProgressStyle::with_template("{msg:9} {wide_bar} {percent:>3} %, {eta} left")?;
         let bar = ProgressBar::no_length().with_style(style);
-        let copied = copy::copy(&file, &store, &mut |progress| show(progress, &bar)).await;
+        let copied = copy::copy(&file, &store, &mut |progress| show_progress(progress, &bar)).await;
         bar.finish_and_clear();
         let file = file.display();
         let rows = copied.with_context(|| format!("cannot copy {file} to {url}"))?;
@@ -75,8 +75,8 @@ impl CopyDatabase {
 }
 
 /// The bar is hidden unless standard error is a terminal.
-fn show(progress: Progress<'_>, bar: &ProgressBar) {
-    let begin = |step: &'static str, rows: u64| {
+fn show_progress(progress: Progress<'_>, bar: &ProgressBar) {
+    let start_step = |step: &'static str, rows: u64| {
         bar.set_length(rows);
         bar.set_message(step);
         bar.reset();
@@ -85,12 +85,12 @@ fn show(progress: Progress<'_>, bar: &ProgressBar) {
         Progress::Advanced { rows } => return bar.inc(rows),
         Progress::Clearing => "deleting the rows of an unfinished copy".to_owned(),
         Progress::Copying { rows } => {
-            begin("copying", rows);
+            start_step("copying", rows);
             format!("copying {rows} rows")
         }
         Progress::Copied { table, rows } => format!("{table}: {rows}"),
         Progress::Comparing { rows } => {
-            begin("comparing", rows);
+            start_step("comparing", rows);
             "comparing both sides".to_owned()
         }
     };

@@ -19,10 +19,10 @@ pub(crate) struct Export {
 }
 
 pub(crate) async fn export(settings: &Settings) -> anyhow::Result<()> {
-    if let Some(file) = command_inventory::missing_file(settings)? {
+    if let Some(file) = command_inventory::missing_sqlite_file(settings)? {
         anyhow::bail!("{} does not exist; set DATABASE_URL", file.display());
     }
-    let inventory = command_inventory::open_to_read(settings).await?;
+    let inventory = command_inventory::open_read_only(settings).await?;
     let bar = if io::stdout().is_terminal() {
         ProgressBar::hidden()
     } else {

@@ -12,12 +12,12 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::output::{complain, say};
+use super::output::{eprint_line, say};
 use crate::pinned_tls;
 use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
 /// The longest response that is read.
-const MOST_BYTES: usize = 64 * 1024;
+const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
 /// Checks whether the service on this machine is ready.
 ///
@@ -38,25 +38,26 @@ pub(crate) struct Health {
 impl Health {
     /// Sends the request, prints the response, and returns the exit status.
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<ExitCode> {
-        let address = reachable(settings.bind);
+        let address = local_address(settings.bind);
         let tls = settings.tls()?;
         let path = if self.live { "/healthz" } else { "/readyz" };
-        let asked = ask(address, tls.as_ref(), path);
-        let (is_well, response) = tokio::time::timeout(Duration::from_secs(self.timeout), asked)
-            .await
-            .with_context(|| format!("{address} did not respond within {} s", self.timeout))?
-            .with_context(|| format!("{address} cannot be reached"))?;
-        if is_well {
+        let request = probe(address, tls.as_ref(), path);
+        let (is_success, response) =
+            tokio::time::timeout(Duration::from_secs(self.timeout), request)
+                .await
+                .with_context(|| format!("{address} did not respond within {} s", self.timeout))?
+                .with_context(|| format!("{address} cannot be reached"))?;
+        if is_success {
             say(response)?;
             return Ok(ExitCode::SUCCESS);
         }
-        complain(response);
+        eprint_line(response);
         Ok(ExitCode::FAILURE)
     }
 }
 
 /// The address at which this machine reaches an instance that is bound to `bind`.
-fn reachable(bind: SocketAddr) -> SocketAddr {
+fn local_address(bind: SocketAddr) -> SocketAddr {
     let ip = match bind.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),
@@ -66,7 +67,7 @@ fn reachable(bind: SocketAddr) -> SocketAddr {
 }
 
 /// Whether the status was a success, and the body.
-async fn ask(
+async fn probe(
     address: SocketAddr,
     tls: Option<&TlsFiles>,
     path: &str,
@@ -77,10 +78,10 @@ async fn ask(
     );
     let stream = TcpStream::connect(address).await?;
     match tls {
-        None => speak(stream, address, path).await,
+        None => send_get(stream, address, path).await,
         Some(files) => {
             let fingerprint = pinned_tls::fingerprint(files)?;
-            speak(
+            send_get(
                 pinned_tls::connect(stream, &fingerprint).await?,
                 address,
                 path,
@@ -90,7 +91,7 @@ async fn ask(
     }
 }
 
-async fn speak(
+async fn send_get(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     address: SocketAddr,
     path: &str,
@@ -104,8 +105,8 @@ async fn speak(
         .header(header::HOST, address.to_string())
         .body(Body::empty())?;
     let response = sender.send_request(request).await?;
-    let is_well = response.status().is_success();
-    let body = to_bytes(Body::new(response.into_body()), MOST_BYTES).await?;
+    let is_success = response.status().is_success();
+    let body = to_bytes(Body::new(response.into_body()), MAX_RESPONSE_BYTES).await?;
     connection.abort();
-    Ok((is_well, String::from_utf8_lossy(&body).into_owned()))
+    Ok((is_success, String::from_utf8_lossy(&body).into_owned()))
 }

@@ -39,7 +39,7 @@ pub(crate) struct Import {
     #[command(flatten)]
     options: Options,
     /// File encoding if not UTF-8 or UTF-16, such as windows-1252.
-    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     encoding: Option<&'static Encoding>,
     /// Start at this line, to resume an interrupted import.
     #[arg(long, value_name = "LINE", default_value_t = 1, conflicts_with = "add")]
@@ -53,7 +53,8 @@ impl Import {
         let file = self.open_file().with_context(|| self.file_name())?;
         // Use a temporary database for a dry run if the SQLite file is missing, so that the dry run
         // does not create the file.
-        let is_missing = !self.apply && command_inventory::missing_file(&self.settings)?.is_some();
+        let is_missing =
+            !self.apply && command_inventory::missing_sqlite_file(&self.settings)?.is_some();
         let scratch = is_missing.then(tempfile::tempdir).transpose()?;
         let mut settings = self.settings.clone();
         if let Some(folder) = &scratch {
@@ -67,7 +68,7 @@ impl Import {
         let inventory = if self.apply || is_missing {
             command_inventory::open(&settings).await?
         } else {
-            command_inventory::open_to_read(&settings).await?
+            command_inventory::open_read_only(&settings).await?
         };
         let status = self.import(&inventory, &file).await;
         inventory.close().await;
@@ -93,31 +94,31 @@ impl Import {
     async fn import(&self, inventory: &Inventory, file: &StockFile) -> anyhow::Result<ExitCode> {
         let mut signals = Signals::listen()?;
         let mut screen = Screen::new(file, &self.settings.database()?, self.options.absent)?;
-        let survey = Survey::take(inventory, file, self.from_line, || screen.advance());
+        let survey = Survey::run(inventory, file, self.from_line, || screen.update_progress());
         let survey = unless_interrupted(&mut signals, survey).await;
         let survey =
             survey.with_context(|| format!("nothing from {} was applied", self.file_name()))?;
         let mut import = files::Import::new(inventory, file, &survey)?;
         let is_allowed = self.skip_invalid || !survey.has_invalid_rows;
         if self.apply && is_allowed {
-            screen.begin("applying");
+            screen.start_pass("applying");
             let applied = self
                 .apply_all(inventory, &mut import, &mut screen, &mut signals)
                 .await;
             if screen.tally.has_changed_records() {
-                command_inventory::outwait_caches(&self.settings).await;
+                command_inventory::wait_for_cache_expiry(&self.settings).await;
             }
-            screen.sum_up_applied(&survey);
+            screen.print_applied_summary(&survey);
             applied?;
         } else {
-            screen.begin("comparing");
+            screen.start_pass("comparing");
             while let Some(report) = unless_interrupted(&mut signals, import.plan()).await? {
-                screen.show(&report);
+                screen.record_batch(&report);
                 if !self.apply {
                     screen.list_changes(&report);
                 }
             }
-            screen.sum_up_planned(&survey, is_allowed);
+            screen.print_planned_summary(&survey, is_allowed);
         }
         Ok(ExitCode::from(u8::from(screen.has_problems(&survey))))
     }
@@ -130,30 +131,30 @@ impl Import {
         screen: &mut Screen<'_>,
         signals: &mut Signals,
     ) -> anyhow::Result<()> {
-        let mut done = self.from_line.saturating_sub(1);
-        let mut are_caches_told = true;
+        let mut last_applied = self.from_line.saturating_sub(1);
+        let mut is_cache_reachable = true;
         loop {
             let planned = unless_interrupted(signals, import.plan()).await;
-            let Some(mut report) = planned.with_context(|| self.stopped_after(done))? else {
+            let Some(mut report) = planned.with_context(|| self.stop_message(last_applied))? else {
                 return Ok(());
             };
             import.apply(&mut report).await.with_context(|| {
-                let stopped = self.stopped_after(done);
+                let stopped = self.stop_message(last_applied);
                 let last = report.last_line;
                 format!("{stopped}; some rows up to line {last} may have been applied")
             })?;
-            done = report.last_line;
-            screen.show(&report);
+            last_applied = report.last_line;
+            screen.record_batch(&report);
             // Wait until the caches have been told of this batch. Otherwise a fast import would
             // overflow the queue of messages to Redis.
-            if are_caches_told && !command_inventory::tell_caches(inventory).await {
-                are_caches_told = false;
-                screen.warn(STALE_CACHES);
+            if is_cache_reachable && !command_inventory::flush_cache_updates(inventory).await {
+                is_cache_reachable = false;
+                screen.warn(STALE_CACHES_WARNING);
             }
         }
     }
 
-    fn stopped_after(&self, line: u64) -> String {
+    fn stop_message(&self, line: u64) -> String {
         let advice = match self.options.add {
             Some(_) => "run the same command again".to_owned(),
             None => format!("continue with --from-line {}", line + 1),
@@ -173,14 +174,14 @@ async fn unless_interrupted<T>(
     tokio::select! {
         biased;
         _ = signals.next() => anyhow::bail!("interrupted"),
-        outcome = step => outcome,
+        result = step => result,
     }
 }
 
-const STALE_CACHES: &str = "the shared cache does not respond, so instances may show stale stock \
+const STALE_CACHES_WARNING: &str = "the shared cache does not respond, so instances may show stale stock \
     levels for a few minutes; run `stock cache clear` after the import";
 
-fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
+fn parse_encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or(
         "expected an encoding such as windows-1252, iso-8859-15, macintosh, gbk or shift_jis",
     )

@@ -5,7 +5,7 @@ use clap::Command;
 use clap::error::{ContextKind, ErrorKind};
 
 /// Any text is valid for these variables, so a carriage return becomes a part of the value.
-const FREE_TEXT: [&str; 5] = [
+const FREE_TEXT_VARIABLES: [&str; 5] = [
     "DATABASE_PASSWORD",
     "REDIS_HOST",
     "REDIS_PASSWORD",
@@ -14,25 +14,28 @@ const FREE_TEXT: [&str; 5] = [
 ];
 
 /// Warns of variables that are used with their carriage return.
-pub(super) fn warn() {
-    for message in FREE_TEXT.into_iter().filter_map(explain) {
+pub(super) fn warn_about_carriage_returns() {
+    for message in FREE_TEXT_VARIABLES
+        .into_iter()
+        .filter_map(carriage_return_message)
+    {
         tracing::warn!("{message}");
     }
 }
 
 /// A better message for a value that clap has rejected, if its variable ends with a carriage
 /// return.
-pub(super) fn explain_rejected_value(program: &Command, error: &clap::Error) -> Option<String> {
+pub(super) fn explain_carriage_return(program: &Command, error: &clap::Error) -> Option<String> {
     if error.kind() != ErrorKind::ValueValidation {
         return None;
     }
     let rejected = error.get(ContextKind::InvalidArg)?.to_string();
     let flags = program.get_subcommands().flat_map(Command::get_arguments);
     let mut variables = flags.filter_map(|flag| flag.get_env()?.to_str());
-    explain(variables.find(|name| rejected.contains(&format!("<{name}>")))?)
+    carriage_return_message(variables.find(|name| rejected.contains(&format!("<{name}>")))?)
 }
 
-fn explain(variable: &str) -> Option<String> {
+fn carriage_return_message(variable: &str) -> Option<String> {
     std::env::var(variable).ok()?.ends_with('\r').then(|| {
         format!(
             "{variable}: the value ends with a carriage return (\\r), as lines in Windows files \

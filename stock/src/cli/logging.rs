@@ -8,7 +8,7 @@ use serde_json::json;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
-use super::output::complain;
+use super::output::eprint_line;
 use crate::settings::{LogFormat, Settings, SettingsError};
 
 /// Starts the log. `default` is the filter without `RUST_LOG`.
@@ -18,8 +18,10 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
     let filter = settings
         .rust_log
         .as_deref()
-        .map(|it| it.trim_end_matches('\r'));
-    let filter = filter.filter(|it| !it.is_empty()).unwrap_or(default);
+        .map(|filter| filter.trim_end_matches('\r'));
+    let filter = filter
+        .filter(|filter| !filter.is_empty())
+        .unwrap_or(default);
     let filter: Targets = filter.parse().map_err(|_| {
         let reason =
             "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";
@@ -31,7 +33,7 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
     let lines = match settings.log_format {
         LogFormat::Text => lines.boxed(),
         LogFormat::Json => {
-            std::panic::set_hook(Box::new(|panic| report(&panic.to_string())));
+            std::panic::set_hook(Box::new(|panic| report_error(&panic.to_string())));
             lines.json().boxed()
         }
     };
@@ -43,9 +45,9 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
 }
 
 /// Prints an error in the format of the log. The log's filter does not apply.
-pub(super) fn report(message: &str) {
+pub(super) fn report_error(message: &str) {
     if !is_json() {
-        complain(format_args!("stock: {message}"));
+        eprint_line(format_args!("stock: {message}"));
         return;
     }
     let line = json!({
@@ -54,7 +56,7 @@ pub(super) fn report(message: &str) {
         "fields": { "message": message },
         "target": "stock",
     });
-    complain(line);
+    eprint_line(line);
 }
 
 /// Whether the log is JSON. This reads the flag and the variable itself, because the error may be
@@ -64,7 +66,9 @@ pub(super) fn is_json() -> bool {
         .map(|word| word.to_string_lossy().into_owned())
         .collect();
     let separate = words.windows(2).find(|pair| pair[0] == "--log-format");
-    let joined = words.iter().find_map(|it| it.strip_prefix("--log-format="));
+    let joined = words
+        .iter()
+        .find_map(|word| word.strip_prefix("--log-format="));
     match separate.map(|pair| pair[1].as_str()).or(joined) {
         Some(format) => format == "json",
         None => std::env::var_os("STOCK_LOG_FORMAT").is_some_and(|format| format == "json"),

@@ -14,6 +14,6 @@ pub(super) fn say(line: impl Display) -> anyhow::Result<()> {
 }
 
 /// Prints on standard error. If that fails, there is no place to report it.
-pub(super) fn complain(line: impl Display) {
+pub(super) fn eprint_line(line: impl Display) {
     let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }

@@ -22,7 +22,7 @@ pub(super) const FLAG_PREFIXES: &[&str] =
     &["database", "migrate", "no-migrate", "redlock", "redis"];
 
 /// Time limit for writing the remaining orders.
-const LAST_STEPS: Duration = Duration::from_secs(30);
+const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
@@ -75,21 +75,21 @@ impl Residents {
 
     /// `stock residents …`.
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<ExitCode> {
-        let instance = open(settings).await?;
+        let instance = open_instance(settings).await?;
         let status = match self {
             Self::List { .. } => list(&instance).await,
             Self::Release { records, force, .. } => release(&instance, records, *force).await,
         };
-        instance.close(LAST_STEPS).await;
+        instance.close(WRITE_BACK_TIMEOUT).await;
         status
     }
 }
 
 /// `stock reconcile`.
 pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
-    let instance = open(settings).await?;
+    let instance = open_instance(settings).await?;
     let comparison = compare(&instance).await;
-    instance.close(LAST_STEPS).await;
+    instance.close(WRITE_BACK_TIMEOUT).await;
     let Comparison {
         agree,
         disagree,
@@ -125,22 +125,26 @@ struct Comparison {
 
 /// Compares all resident records, and prints what is wrong.
 async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
-    let resident = resident(instance)?;
-    resident.settle(LAST_STEPS).await?;
+    let resident = resident_repository(instance)?;
+    resident.settle(WRITE_BACK_TIMEOUT).await?;
     let mut comparison = Comparison::default();
     for record in all_residents(instance).await? {
         // Skip a record that has left Redis since the list was read.
-        let Some(both) = resident.reconcile(record.key).await? else {
+        let Some(state) = resident.reconcile(record.key).await? else {
             continue;
         };
-        if both.agrees() {
+        if state.agrees() {
             comparison.agree += 1;
         } else {
             comparison.disagree += 1;
-            say(format_args!("{}: {}", both.key, difference(&both)))?;
+            say(format_args!(
+                "{}: {}",
+                state.key,
+                describe_difference(&state)
+            ))?;
         }
     }
-    comparison.refused = print_refused(resident).await?;
+    comparison.refused = print_rejected_orders(resident).await?;
     Ok(comparison)
 }
 
@@ -151,14 +155,16 @@ async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
             record.key, record.version
         ))?;
     }
-    Ok(match print_refused(resident(instance)?).await? {
-        0 => ExitCode::SUCCESS,
-        _ => ExitCode::FAILURE,
-    })
+    Ok(
+        match print_rejected_orders(resident_repository(instance)?).await? {
+            0 => ExitCode::SUCCESS,
+            _ => ExitCode::FAILURE,
+        },
+    )
 }
 
 /// Prints the orders that the database has rejected, and returns their number.
-async fn print_refused(resident: &Resident) -> anyhow::Result<usize> {
+async fn print_rejected_orders(resident: &Resident) -> anyhow::Result<usize> {
     let refused = resident.refused().await?;
     for order in &refused {
         say(format_args!(
@@ -170,7 +176,7 @@ async fn print_refused(resident: &Resident) -> anyhow::Result<usize> {
 }
 
 /// What is wrong with a record.
-fn difference(both: &Reconciliation) -> String {
+fn describe_difference(state: &Reconciliation) -> String {
     let units = |levels: StockLevels| {
         format!(
             "{} available, {} locked and {} reserved",
@@ -179,7 +185,7 @@ fn difference(both: &Reconciliation) -> String {
             levels.reserved()
         )
     };
-    match (both.redis, both.database) {
+    match (state.redis, state.database) {
         (None, _) => "Redis does not have this record, or has an outdated copy. Check REDIS_HOST and REDIS_DB. The \
                       next read or order loads the record again"
             .to_owned(),
@@ -189,13 +195,13 @@ fn difference(both: &Reconciliation) -> String {
         (Some((version, redis)), Some(database)) if redis != database => {
             format!("at version {version}, Redis has {}, but the database has {}", units(redis), units(database))
         }
-        _ => format!("Redis counts {} pending units, but its unwritten orders have {}", both.pending, both.ordered),
+        _ => format!("Redis counts {} pending units, but its unwritten orders have {}", state.pending, state.ordered),
     }
 }
 
 /// Releases these records, or all if none is named.
 async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow::Result<ExitCode> {
-    let resident = resident(instance)?;
+    let resident = resident_repository(instance)?;
     let mut keys = named.to_vec();
     if keys.is_empty() {
         keys.extend(
@@ -248,7 +254,7 @@ async fn all_residents(instance: &Instance) -> anyhow::Result<Vec<StockRecord>> 
     }
 }
 
-async fn open(settings: &Settings) -> anyhow::Result<Instance> {
+async fn open_instance(settings: &Settings) -> anyhow::Result<Instance> {
     let settings = Settings {
         repository: RepositoryKind::Resident,
         ..settings.clone()
@@ -256,7 +262,7 @@ async fn open(settings: &Settings) -> anyhow::Result<Instance> {
     Instance::open(&settings, Mode::Service).await
 }
 
-fn resident(instance: &Instance) -> anyhow::Result<&Resident> {
+fn resident_repository(instance: &Instance) -> anyhow::Result<&Resident> {
     instance
         .resident()
         .context("the instance has no resident records")

@@ -38,7 +38,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     metrics::install();
     let mut listener = BoundListener::bind(settings.clone())?;
     let opened = tokio::select! {
-        instance = open(settings) => instance.map(Some),
+        instance = open_instance(settings) => instance.map(Some),
         never = listener.serve_probes() => match never {},
         // Stop at once on a signal, even during a migration. The next start finishes an interrupted
         // migration.
@@ -58,10 +58,10 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
         "listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}"
     ))?;
     tracing::info!(url, %database, "listening");
-    let is_terminated = signals.next().await;
+    let needs_drain = signals.next().await;
     tracing::info!("shutting down");
-    let end = async {
-        if is_terminated {
+    let shutdown = async {
+        if needs_drain {
             service.drain().await;
         }
         service.close().await;
@@ -73,12 +73,12 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
             .await;
     };
     tokio::select! {
-        () = end => Ok(ExitCode::SUCCESS),
+        () = shutdown => Ok(ExitCode::SUCCESS),
         _ = signals.next() => Ok(ExitCode::FAILURE),
     }
 }
 
-async fn open(settings: &ServiceSettings) -> anyhow::Result<Instance> {
+async fn open_instance(settings: &ServiceSettings) -> anyhow::Result<Instance> {
     let config = Config {
         lock_ttl: settings.lock_ttl,
         ..Config::of(&settings.base, Mode::Service)?

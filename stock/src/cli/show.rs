@@ -9,12 +9,12 @@ use super::output::say;
 use crate::settings::{Shown, shown};
 
 /// Prints the settings. Secrets are masked.
-pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
+pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
     let settings = shown(matches);
     if as_json {
         let settings = settings.iter().map(|shown| {
             let Shown { variable, flag, value, source } = shown;
-            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": origin(shown) })
+            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": describe_source(shown) })
         });
         return say(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
     }
@@ -24,13 +24,13 @@ pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
         .set_header(["setting", "value", "from"]);
     for shown in &settings {
         let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
-        table.add_row([shown.variable.clone(), value, origin(shown)]);
+        table.add_row([shown.variable.clone(), value, describe_source(shown)]);
     }
     say(table)
 }
 
 /// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.
-fn origin(shown: &Shown) -> String {
+fn describe_source(shown: &Shown) -> String {
     match shown.source {
         "flag" => format!("flag {}", shown.flag),
         "env" => format!("env {}", shown.variable),

@@ -3,7 +3,7 @@
 use std::{fmt, io};
 
 /// How many characters of a cell a message repeats.
-const SHOWN: usize = 130;
+const MAX_QUOTED_CHARS: usize = 130;
 
 /// Why a file cannot be read to its end.
 #[derive(Debug, thiserror::Error)]
@@ -13,7 +13,7 @@ pub(crate) enum FileError {
     #[error("the file is empty")]
     Empty,
     #[error("the file is {0}; save it as CSV in UTF-8")]
-    NoText(&'static str),
+    NotCsv(&'static str),
     #[error("the text is UTF-8, not {0}; leave out --encoding")]
     IsUtf8(&'static str),
     #[error(
@@ -27,14 +27,14 @@ pub(crate) enum FileError {
         "line {line}: --warehouse maps names, but no warehouse column was found; use --column \
          warehouse=HEADER, or --warehouse NUMBER for the whole file"
     )]
-    NoWarehouses { line: u64 },
+    NoWarehouseColumn { line: u64 },
     #[error("line {line}: --regroup needs a product column; use --column product_id=HEADER")]
-    NoProducts { line: u64 },
+    NoProductColumn { line: u64 },
     #[error("--column {0}= is for a stock count; with --add, use only --column quantity=HEADER")]
-    ColumnOfCount(&'static str),
+    CountOnlyColumn(&'static str),
     /// A second import could not move the units of a delivery to the right warehouse.
     #[error("{0}")]
-    UnreadPlaces(String),
+    UnreadLocations(String),
     #[error("line {line}: {cause}")]
     Header { line: u64, cause: String },
 }
@@ -61,12 +61,12 @@ pub(crate) enum Topic {
     Shortage,
     Lookalike,
     CreatedByCount,
-    OrdersTakenTwice,
+    OrdersSubtractedTwice,
     ShippedUnits,
 }
 
 impl Problem {
-    pub(super) fn about(mut self, topic: Topic) -> Self {
+    pub(super) fn with_topic(mut self, topic: Topic) -> Self {
         self.topic = Some(topic);
         self
     }
@@ -76,32 +76,32 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}", self.line)?;
         if let Some(column) = &self.column {
-            write!(f, ", column {}", shown(column))?;
+            write!(f, ", column {}", quoted(column))?;
         }
-        write!(f, ", value {}: {}", shown(&self.value), self.cause)
+        write!(f, ", value {}: {}", quoted(&self.value), self.cause)
     }
 }
 
 /// Quotes text of a file for a message: shortened, and without characters that control a terminal
 /// or cannot be seen.
-pub(crate) fn shown(text: &str) -> String {
-    let mut shown = String::from("`");
-    for character in text.chars().take(SHOWN) {
+pub(crate) fn quoted(text: &str) -> String {
+    let mut quoted = String::from("`");
+    for character in text.chars().take(MAX_QUOTED_CHARS) {
         match character {
-            '"' | '\'' | '\\' => shown.push(character),
-            _ => shown.extend(character.escape_debug()),
+            '"' | '\'' | '\\' => quoted.push(character),
+            _ => quoted.extend(character.escape_debug()),
         }
     }
-    if text.chars().nth(SHOWN).is_some() {
-        shown.push('…');
+    if text.chars().nth(MAX_QUOTED_CHARS).is_some() {
+        quoted.push('…');
     }
-    shown + "`"
+    quoted + "`"
 }
 
 /// The value of a flag as a shell takes it. `None` if that would need escapes.
-pub(crate) fn argument(value: &str) -> Option<String> {
+pub(crate) fn shell_argument(value: &str) -> Option<String> {
     let is_plain = |character: char| character.is_alphanumeric() || "-_.=".contains(character);
-    if value.starts_with('-') || value.contains('\'') || shown(value) != format!("`{value}`") {
+    if value.starts_with('-') || value.contains('\'') || quoted(value) != format!("`{value}`") {
         None
     } else if value.chars().all(is_plain) {
         Some(value.to_owned())

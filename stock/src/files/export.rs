@@ -2,12 +2,12 @@
 
 use std::io::Write;
 
-use super::read::escape::cell_of;
+use super::read::escape::escape_sku;
 use crate::domain::sku::WithSku;
 use crate::inventory::{Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};
 
-const HEADER: &str = "sku,variant_id,warehouse_id,product_id,stock,available_stock,locked_stock,reserved_stock,counted";
+const CSV_HEADER: &str = "sku,variant_id,warehouse_id,product_id,stock,available_stock,locked_stock,reserved_stock,counted";
 
 /// Writes the records, oldest first. Calls `progress` with the number of records of each page.
 pub(crate) async fn export(
@@ -16,7 +16,7 @@ pub(crate) async fn export(
     progress: impl Fn(u64),
 ) -> anyhow::Result<()> {
     let (all, size) = (Selection::all(), PageSize::clamped(MAX_PAGE));
-    writeln!(file, "{HEADER}")?;
+    writeln!(file, "{CSV_HEADER}")?;
     let mut cursor = None;
     loop {
         let page = inventory.list(&all, cursor, size).await?;
@@ -25,7 +25,7 @@ pub(crate) async fn export(
                 file,
                 "{},{},{},{},{},{},{},{},",
                 sku.as_ref()
-                    .map(|sku| cell_of(sku.as_str()))
+                    .map(|sku| escape_sku(sku.as_str()))
                     .unwrap_or_default(),
                 record.key.variant_id,
                 record.key.warehouse_id,

@@ -21,22 +21,22 @@ use std::slice::Chunks;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use self::batches::{Batches, Found};
-use self::delivery::Booked;
-pub(crate) use self::plan::Outcome;
-use self::repeats::{Verdict, contradiction};
+use self::batches::{BatchReader, ResolvedRow};
+use self::delivery::BookedUnits;
+pub(crate) use self::plan::RowOutcome;
+use self::repeats::{RowRelation, contradiction_problem};
 pub(crate) use self::survey::Survey;
 use super::error::{Problem, Topic};
 use super::read::columns::Role;
 use super::read::file::StockFile;
 use super::read::options::Absent;
-use super::read::rows::Entry;
+use super::read::rows::RowEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};
 
 /// How many rows may read the log of their record at once.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_LOG_READS: usize = 8;
 
 /// An import in progress.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub(crate) struct Import<'a> {
     inventory: &'a Inventory,
     file: &'a StockFile,
     survey: &'a Survey,
-    batches: Batches<'a>,
+    batches: BatchReader<'a>,
     /// The records whose available units are still to be removed.
     absent: Chunks<'a, StockKey>,
     last_line: u64,
@@ -52,8 +52,8 @@ pub(crate) struct Import<'a> {
 
 /// The outcomes of a batch, in the order of its rows.
 #[derive(Debug)]
-pub(crate) struct Report {
-    pub(crate) outcomes: Vec<Outcome>,
+pub(crate) struct BatchReport {
+    pub(crate) outcomes: Vec<RowOutcome>,
     pub(crate) warnings: Vec<Problem>,
     /// The line in which the last row so far begins.
     pub(crate) last_line: u64,
@@ -73,14 +73,14 @@ impl<'a> Import<'a> {
             inventory,
             file,
             survey,
-            batches: Batches::new(inventory, file)?,
+            batches: BatchReader::new(inventory, file)?,
             absent: absent.chunks(MAX_CHANGES),
             last_line: survey.from_line.saturating_sub(1),
         })
     }
 
     /// Says what the next batch would change. `None` after the last one.
-    pub(crate) async fn plan(&mut self) -> anyhow::Result<Option<Report>> {
+    pub(crate) async fn plan(&mut self) -> anyhow::Result<Option<BatchReport>> {
         if let Some(batch) = self.batches.next(self.survey.from_line).await? {
             self.last_line = batch.entries.last().map_or(0, |entry| entry.line);
             return Ok(Some(self.plan_rows(batch.entries).await?));
@@ -88,9 +88,9 @@ impl<'a> Import<'a> {
         let Some(keys) = self.absent.next() else {
             return Ok(None);
         };
-        let removals = absent::removals(self.inventory, keys).await?;
-        Ok(Some(Report {
-            outcomes: removals.into_iter().map(Outcome::Removed).collect(),
+        let removals = absent::plan_removals(self.inventory, keys).await?;
+        Ok(Some(BatchReport {
+            outcomes: removals.into_iter().map(RowOutcome::Removed).collect(),
             warnings: Vec::new(),
             last_line: self.last_line,
         }))
@@ -98,81 +98,96 @@ impl<'a> Import<'a> {
 
     /// Makes the changes of a report, and corrects it for rows that the database rejects. After an
     /// error, some of the changes may have been made.
-    pub(crate) async fn apply(&self, report: &mut Report) -> anyhow::Result<()> {
+    pub(crate) async fn apply(&self, report: &mut BatchReport) -> anyhow::Result<()> {
         let shortages = writer::write(self.inventory, self.file, &mut report.outcomes).await?;
         report.warnings.extend(shortages);
         Ok(())
     }
 
-    async fn plan_rows(&self, mut entries: Vec<Entry<Found>>) -> Result<Report, Error> {
+    async fn plan_rows(
+        &self,
+        mut entries: Vec<RowEntry<ResolvedRow>>,
+    ) -> Result<BatchReport, Error> {
         let mut warnings = Vec::new();
         for entry in &mut entries {
             warnings.append(&mut entry.warnings);
-            warnings.extend(self.similar_row(entry));
+            warnings.extend(self.similar_row_warning(entry));
             warnings.extend(warnings::second_product(entry, self.file));
         }
-        let booked = self.booked(&entries).await?;
-        let outcomes = stream::iter(entries).map(|entry| self.outcome(entry, &booked));
-        let outcomes: Vec<_> = outcomes.buffered(AT_ONCE).try_collect().await?;
+        let booked = self.read_booked(&entries).await?;
+        let outcomes = stream::iter(entries).map(|entry| self.plan_row(entry, &booked));
+        let outcomes: Vec<_> = outcomes
+            .buffered(MAX_CONCURRENT_LOG_READS)
+            .try_collect()
+            .await?;
         let columns = self.file.columns();
-        let of_changes = warnings::of_changes(self.inventory, columns, self.survey, &outcomes);
-        warnings.extend(of_changes.await?);
+        let change_warnings =
+            warnings::for_changes(self.inventory, columns, self.survey, &outcomes);
+        warnings.extend(change_warnings.await?);
         warnings.sort_by_key(|warning| warning.line);
-        Ok(Report {
+        Ok(BatchReport {
             outcomes,
             warnings,
             last_line: self.last_line,
         })
     }
 
-    async fn booked(&self, entries: &[Entry<Found>]) -> Result<Booked, Error> {
+    async fn read_booked(&self, entries: &[RowEntry<ResolvedRow>]) -> Result<BookedUnits, Error> {
         let Some(delivery) = &self.file.options.add else {
-            return Ok(Booked::default());
+            return Ok(BookedUnits::default());
         };
-        let keys = entries.iter().filter_map(|it| Some(it.row()?.record?.key));
-        Booked::read(self.inventory, delivery, keys).await
+        let keys = entries
+            .iter()
+            .filter_map(|entry| Some(entry.row()?.record?.key));
+        BookedUnits::read(self.inventory, delivery, keys).await
     }
 
-    async fn outcome(&self, entry: Entry<Found>, booked: &Booked) -> Result<Outcome, Error> {
+    async fn plan_row(
+        &self,
+        entry: RowEntry<ResolvedRow>,
+        booked: &BookedUnits,
+    ) -> Result<RowOutcome, Error> {
         let columns = self.file.columns();
-        let mut found = match entry.content {
-            Ok(Some(found)) => found,
-            Ok(None) => return Ok(Outcome::Blank),
-            Err(problem) => return Ok(Outcome::Invalid(problem)),
+        let mut resolved = match entry.content {
+            Ok(Some(resolved)) => resolved,
+            Ok(None) => return Ok(RowOutcome::Blank),
+            Err(problem) => return Ok(RowOutcome::Invalid(problem)),
         };
-        if let Err(problem) = self.survey.incomplete.check(&found, columns) {
-            return Ok(Outcome::Invalid(problem));
+        if let Err(problem) = self.survey.incomplete.check(&resolved, columns) {
+            return Ok(RowOutcome::Invalid(problem));
         }
-        let checked = match self.survey.verdicts.get(&entry.line) {
-            Some(Verdict::Repeat | Verdict::Similar { .. }) => return Ok(Outcome::Repeated),
-            Some(&Verdict::Contradiction { other, role }) => {
-                Err(contradiction(&found.row, other, role, self.file))
+        let checked = match self.survey.relations.get(&entry.line) {
+            Some(RowRelation::Repeat | RowRelation::Similar { .. }) => {
+                return Ok(RowOutcome::Repeated);
             }
-            Some(Verdict::Total(units)) => units.give_to(&mut found.row, columns),
+            Some(&RowRelation::Contradiction { other, role }) => {
+                Err(contradiction_problem(&resolved.row, other, role, self.file))
+            }
+            Some(RowRelation::Total(units)) => units.apply_to(&mut resolved.row, columns),
             None => Ok(()),
         };
         if let Err(problem) = checked {
-            return Ok(Outcome::Invalid(problem));
+            return Ok(RowOutcome::Invalid(problem));
         }
         if let Some(delivery) = &self.file.options.add {
-            return Ok(booked.decide(found, delivery, columns));
+            return Ok(booked.decide(resolved, delivery, columns));
         }
-        if self.file.options.create_only && found.record.is_some() {
-            if !self.file.options.regroup || found.other_product.is_none() {
-                return Ok(Outcome::Existing);
+        if self.file.options.create_only && resolved.record.is_some() {
+            if !self.file.options.regroup || resolved.other_product.is_none() {
+                return Ok(RowOutcome::Existing);
             }
             // Drop the row's quantities, because with `--create-only` an existing record may only
             // move to another product.
-            found.row.quantity = None;
-            found.row.expected = None;
+            resolved.row.quantity = None;
+            resolved.row.expected = None;
         }
-        plan::decide(self.inventory, self.file, found).await
+        plan::decide(self.inventory, self.file, resolved).await
     }
 
     /// The warning for a row that may have further units of its record, such as those of another
     /// shelf.
-    fn similar_row(&self, entry: &Entry<Found>) -> Option<Problem> {
-        let Verdict::Similar { first } = self.survey.verdicts.get(&entry.line)? else {
+    fn similar_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<Problem> {
+        let RowRelation::Similar { first } = self.survey.relations.get(&entry.line)? else {
             return None;
         };
         let row = &entry.row()?.row;
@@ -184,6 +199,6 @@ impl<'a> Import<'a> {
             self.file.advice_for_repeats()
         );
         let warning = row.problem(self.file.columns(), Role::Quantity, cause);
-        (units.get() > 0).then(|| warning.about(Topic::SimilarRow))
+        (units.get() > 0).then(|| warning.with_topic(Topic::SimilarRow))
     }
 }

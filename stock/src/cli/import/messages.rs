@@ -4,20 +4,20 @@
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::files::{Problem, Topic, shown};
+use crate::files::{Problem, Topic, quoted};
 
 /// How many rows a message lists.
-const LISTED: usize = 10;
+const MAX_LISTED_ROWS: usize = 10;
 
 /// How many warnings with one topic are printed separately. More share a message.
-const MAX_SEPARATE: usize = 20;
+const MAX_SEPARATE_WARNINGS: usize = 20;
 
 /// How many messages may wait for further rows.
-const MAX_WAITING: usize = 1_000;
+const MAX_PENDING_MESSAGES: usize = 1_000;
 
 /// What a problem means for its row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(super) enum Severity {
     Invalid,
     Refused,
     Warning,
@@ -25,14 +25,14 @@ pub(super) enum Kind {
 
 /// What the rows of a message have in common.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Cause {
-    kind: Kind,
+struct GroupKey {
+    severity: Severity,
     column: Option<String>,
-    subject: Subject,
+    cause: SharedCause,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-enum Subject {
+enum SharedCause {
     Text(String),
     Topic(Topic),
 }
@@ -40,44 +40,44 @@ enum Subject {
 /// The rows with one cause.
 #[derive(Debug)]
 pub(super) struct Message {
-    kind: Kind,
-    /// The first rows, up to [`MAX_SEPARATE`]. Never empty.
+    severity: Severity,
+    /// The first rows, up to [`MAX_SEPARATE_WARNINGS`]. Never empty.
     listed: Vec<Problem>,
     rows: usize,
 }
 
 /// The messages that are not printed yet.
 #[derive(Debug, Default)]
-pub(super) struct Messages(HashMap<Cause, Message>);
+pub(super) struct PendingMessages(HashMap<GroupKey, Message>);
 
-impl Messages {
-    pub(super) fn add(&mut self, kind: Kind, problem: &Problem) {
-        let cause = Cause {
-            kind,
+impl PendingMessages {
+    pub(super) fn add(&mut self, severity: Severity, problem: &Problem) {
+        let key = GroupKey {
+            severity,
             column: problem.column.clone(),
-            subject: match problem.topic {
-                Some(topic) => Subject::Topic(topic),
-                None => Subject::Text(problem.cause.clone()),
+            cause: match problem.topic {
+                Some(topic) => SharedCause::Topic(topic),
+                None => SharedCause::Text(problem.cause.clone()),
             },
         };
-        let message = self.0.entry(cause).or_insert(Message {
-            kind,
+        let message = self.0.entry(key).or_insert(Message {
+            severity,
             listed: Vec::new(),
             rows: 0,
         });
         message.rows += 1;
-        if message.rows <= MAX_SEPARATE {
+        if message.rows <= MAX_SEPARATE_WARNINGS {
             message.listed.push(problem.clone());
         }
     }
 
     /// Takes the messages with few rows, if too many wait. Most of them name a record, and cannot
     /// get another row.
-    pub(super) fn take_surplus(&mut self) -> Vec<Message> {
-        if self.0.len() < MAX_WAITING {
+    pub(super) fn take_overflow(&mut self) -> Vec<Message> {
+        if self.0.len() < MAX_PENDING_MESSAGES {
             return Vec::new();
         }
-        self.take(|message| message.rows <= LISTED)
+        self.take(|message| message.rows <= MAX_LISTED_ROWS)
     }
 
     pub(super) fn take_all(&mut self) -> Vec<Message> {
@@ -90,7 +90,7 @@ impl Messages {
         let mut due: Vec<_> = due.flat_map(|(_, message)| message.split()).collect();
         due.sort_by_cached_key(|message| {
             let first = &message.listed[0];
-            (first.line, message.kind, first.cause.clone())
+            (first.line, message.severity, first.cause.clone())
         });
         due
     }
@@ -100,11 +100,11 @@ impl Message {
     /// Returns a message for each row, if the rows are few and their causes differ.
     fn split(self) -> Vec<Self> {
         let is_like_first = |problem: &Problem| problem.cause == self.listed[0].cause;
-        if self.rows > MAX_SEPARATE || self.listed.iter().all(is_like_first) {
+        if self.rows > MAX_SEPARATE_WARNINGS || self.listed.iter().all(is_like_first) {
             return vec![self];
         }
         let alone = |problem| Self {
-            kind: self.kind,
+            severity: self.severity,
             listed: vec![problem],
             rows: 1,
         };
@@ -114,23 +114,27 @@ impl Message {
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = match self.kind {
-            Kind::Invalid => "invalid",
-            Kind::Refused => "refused",
-            Kind::Warning => "warning",
+        let severity = match self.severity {
+            Severity::Invalid => "invalid",
+            Severity::Refused => "refused",
+            Severity::Warning => "warning",
         };
         let first = &self.listed[0];
-        write!(f, "{kind}: {first}")?;
+        write!(f, "{severity}: {first}")?;
         if self.rows == 1 {
             return Ok(());
         }
         write!(f, " ({} rows: lines {}", self.rows, first.line)?;
-        for problem in self.listed.iter().take(LISTED).skip(1) {
+        for problem in self.listed.iter().take(MAX_LISTED_ROWS).skip(1) {
             write!(f, ", {}", problem.line)?;
             if problem.column.is_some() && problem.value != first.value {
-                write!(f, " {}", shown(&problem.value))?;
+                write!(f, " {}", quoted(&problem.value))?;
             }
         }
-        f.write_str(if self.rows > LISTED { ", …)" } else { ")" })
+        f.write_str(if self.rows > MAX_LISTED_ROWS {
+            ", …)"
+        } else {
+            ")"
+        })
     }
 }

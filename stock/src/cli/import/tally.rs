@@ -1,32 +1,32 @@
 //! Counts the rows of an import by their outcome.
 
-use crate::files::Outcome;
+use crate::files::RowOutcome;
 
 /// The words for the changes of rows.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Tense {
+pub(super) struct SummaryWords {
     create: &'static str,
     reset: &'static str,
     add: &'static str,
-    name: &'static str,
+    assign_sku: &'static str,
     regroup: &'static str,
     remove: &'static str,
 }
 
-pub(super) const PLANNED: Tense = Tense {
+pub(super) const PLANNED_WORDS: SummaryWords = SummaryWords {
     create: "to create",
     reset: "to reset",
     add: "to add to",
-    name: "to get a SKU",
+    assign_sku: "to get a SKU",
     regroup: "to regroup",
     remove: "absent and to set to zero",
 };
 
-pub(super) const APPLIED: Tense = Tense {
+pub(super) const APPLIED_WORDS: SummaryWords = SummaryWords {
     create: "created",
     reset: "reset",
     add: "added to",
-    name: "got a SKU",
+    assign_sku: "got a SKU",
     regroup: "regrouped",
     remove: "absent and set to zero",
 };
@@ -38,7 +38,7 @@ pub(super) struct Tally {
     resets: u64,
     additions: u64,
     booked: u64,
-    namings: u64,
+    assigned_skus: u64,
     regroupings: u64,
     removals: u64,
     existing: u64,
@@ -50,30 +50,30 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn add(&mut self, outcome: &Outcome) {
-        if matches!(outcome, Outcome::Changed(plan) if plan.regroups.is_some()) {
+    pub(super) fn add(&mut self, outcome: &RowOutcome) {
+        if matches!(outcome, RowOutcome::Changed(plan) if plan.regroups.is_some()) {
             self.regroupings += 1;
         }
         *match outcome {
-            Outcome::Changed(plan) if plan.creates() => &mut self.creations,
-            Outcome::Changed(plan) if plan.adds.is_some() => &mut self.additions,
-            Outcome::Booked => &mut self.booked,
-            Outcome::Changed(plan) if plan.resets().is_some() => &mut self.resets,
-            Outcome::Changed(plan) if plan.names => &mut self.namings,
-            Outcome::Removed(_) => &mut self.removals,
-            Outcome::Existing => &mut self.existing,
-            Outcome::Changed(plan) if plan.regroups.is_some() => return,
-            Outcome::Changed(_) | Outcome::Unchanged => &mut self.unchanged,
-            Outcome::Blank => &mut self.blank,
-            Outcome::Repeated => &mut self.repeated,
-            Outcome::Invalid(_) => &mut self.invalid,
-            Outcome::Refused(_) => &mut self.refused,
+            RowOutcome::Changed(plan) if plan.creates() => &mut self.creations,
+            RowOutcome::Changed(plan) if plan.adds.is_some() => &mut self.additions,
+            RowOutcome::Booked => &mut self.booked,
+            RowOutcome::Changed(plan) if plan.resets().is_some() => &mut self.resets,
+            RowOutcome::Changed(plan) if plan.assigns_sku => &mut self.assigned_skus,
+            RowOutcome::Removed(_) => &mut self.removals,
+            RowOutcome::Existing => &mut self.existing,
+            RowOutcome::Changed(plan) if plan.regroups.is_some() => return,
+            RowOutcome::Changed(_) | RowOutcome::Unchanged => &mut self.unchanged,
+            RowOutcome::Blank => &mut self.blank,
+            RowOutcome::Repeated => &mut self.repeated,
+            RowOutcome::Invalid(_) => &mut self.invalid,
+            RowOutcome::Refused(_) => &mut self.refused,
         } += 1;
     }
 
     pub(super) fn changes(&self) -> u64 {
-        let of_levels = self.resets + self.additions + self.removals;
-        self.creations + of_levels + self.namings + self.regroupings
+        let level_changes = self.resets + self.additions + self.removals;
+        self.creations + level_changes + self.assigned_skus + self.regroupings
     }
 
     /// Whether caches may have old levels or products.
@@ -93,28 +93,28 @@ impl Tally {
     }
 
     /// One line about a count.
-    pub(super) fn summary(&self, tense: Tense) -> String {
+    pub(super) fn count_summary(&self, words: SummaryWords) -> String {
         let usual = [
-            (self.creations, tense.create),
-            (self.resets, tense.reset),
+            (self.creations, words.create),
+            (self.resets, words.reset),
             (self.unchanged, "unchanged"),
         ];
         let rare = [
-            (self.namings, tense.name),
-            (self.regroupings, tense.regroup),
-            (self.removals, tense.remove),
+            (self.assigned_skus, words.assign_sku),
+            (self.regroupings, words.regroup),
+            (self.removals, words.remove),
             (self.existing, "left alone"),
             (self.blank, "without a quantity"),
             (self.repeated, "repeated"),
         ];
-        self.line(usual, &rare)
+        self.format_counts(usual, &rare)
     }
 
     /// One line about a delivery.
-    pub(super) fn summary_of_delivery(&self, tense: Tense) -> String {
+    pub(super) fn delivery_summary(&self, words: SummaryWords) -> String {
         let usual = [
-            (self.creations, tense.create),
-            (self.additions, tense.add),
+            (self.creations, words.create),
+            (self.additions, words.add),
             (self.booked, "already booked"),
         ];
         let rare = [
@@ -122,11 +122,11 @@ impl Tally {
             (self.blank, "without a quantity"),
             (self.repeated, "summed with an earlier row"),
         ];
-        self.line(usual, &rare)
+        self.format_counts(usual, &rare)
     }
 
     /// Leaves out the rare outcomes that no row had.
-    fn line(&self, usual: [(u64, &str); 3], rare: &[(u64, &str)]) -> String {
+    fn format_counts(&self, usual: [(u64, &str); 3], rare: &[(u64, &str)]) -> String {
         let problems = [(self.invalid, "invalid"), (self.refused, "refused")];
         let rare = rare.iter().copied().chain(problems);
         let counts = usual.into_iter().chain(rare.filter(|(rows, _)| *rows > 0));

@@ -5,20 +5,20 @@ use std::collections::HashMap;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
-use crate::files::error::{Problem, shown};
+use crate::files::error::{Problem, quoted};
 use crate::files::read::columns::Role;
 use crate::files::read::file::StockFile;
-use crate::files::read::reader::Rows;
-use crate::files::read::rows::{Entry, Name, Row};
+use crate::files::read::reader::RowReader;
+use crate::files::read::rows::{RecordName, Row, RowEntry};
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
 use crate::store::DatabaseUrl;
 
 /// Most rows of a batch on SQLite, where other writers wait for each transaction.
-const MAX_BATCH: usize = 10_000;
+const MAX_SQLITE_BATCH_ROWS: usize = 10_000;
 
 /// A valid row, and what the inventory has of it.
 #[derive(Debug)]
-pub(super) struct Found {
+pub(super) struct ResolvedRow {
     pub(super) row: Row,
     /// `None` for a new SKU whose row leaves the choice to the inventory.
     pub(super) variant_id: Option<Id>,
@@ -33,16 +33,16 @@ pub(super) struct Found {
 /// Some rows, in their order.
 #[derive(Debug)]
 pub(super) struct Batch {
-    pub(super) entries: Vec<Entry<Found>>,
+    pub(super) entries: Vec<RowEntry<ResolvedRow>>,
     /// The records that they name, also those of invalid rows and of rows without a quantity.
     pub(super) named: Vec<StockKey>,
     /// For a delivery: the records that its invalid rows may be meant for.
-    pub(super) mentions: Vec<Mention>,
+    pub(super) invalid_targets: Vec<InvalidRowTarget>,
 }
 
 /// A record that an invalid row names, or may name.
 #[derive(Debug)]
-pub(super) struct Mention {
+pub(super) struct InvalidRowTarget {
     pub(super) line: u64,
     pub(super) sku: Option<Sku>,
     /// The variant of the SKU, and the variant that the row names.
@@ -53,20 +53,20 @@ pub(super) struct Mention {
 
 /// A reader of batches.
 #[derive(Debug)]
-pub(super) struct Batches<'a> {
+pub(super) struct BatchReader<'a> {
     inventory: &'a Inventory,
     file: &'a StockFile,
     size: usize,
-    pub(super) rows: Rows<'a>,
+    pub(super) rows: RowReader<'a>,
 }
 
-impl<'a> Batches<'a> {
+impl<'a> BatchReader<'a> {
     pub(super) fn new(inventory: &'a Inventory, file: &'a StockFile) -> anyhow::Result<Self> {
         Ok(Self {
             inventory,
             file,
-            size: size(inventory.instance().store().url(), file.rows),
-            rows: Rows::new(file)?,
+            size: batch_size(inventory.instance().store().url(), file.rows),
+            rows: RowReader::new(file)?,
         })
     }
 
@@ -81,23 +81,25 @@ impl<'a> Batches<'a> {
         if entries.is_empty() {
             return Ok(None);
         }
-        let names: Vec<_> = entries.iter().flat_map(Entry::names).collect();
-        let mut known = Known::read(self.inventory, &names).await?;
+        let names: Vec<_> = entries.iter().flat_map(RowEntry::names).collect();
+        let mut known = StoredData::read(self.inventory, &names).await?;
         known
             .read_products(self.inventory, self.file, &entries)
             .await?;
         let named = names.iter().flat_map(|name| known.keys(name)).collect();
-        let look_up = |entry: Entry<Row>| entry.and_then(|row| known.find(row, self.file));
+        let look_up = |entry: RowEntry<Row>| entry.and_then(|row| known.resolve(row, self.file));
         let entries: Vec<_> = entries.into_iter().map(look_up).collect();
         let is_delivery = self.file.options.add.is_some();
         let invalid = entries
             .iter()
-            .filter(|it| is_delivery && it.content.is_err());
-        let mentions = invalid.flat_map(|entry| known.mentions(entry)).collect();
+            .filter(|entry| is_delivery && entry.content.is_err());
+        let invalid_targets = invalid
+            .flat_map(|entry| known.invalid_targets(entry))
+            .collect();
         Ok(Some(Batch {
             entries,
             named,
-            mentions,
+            invalid_targets,
         }))
     }
 }
@@ -107,16 +109,16 @@ impl<'a> Batches<'a> {
 /// SQLite writes each page that a transaction has changed, and new SKUs are spread over all pages
 /// of their index. With batches of a fixed size, each row of a large file would cost a page of its
 /// own.
-fn size(database: &DatabaseUrl, rows: usize) -> usize {
+fn batch_size(database: &DatabaseUrl, rows: usize) -> usize {
     match database {
-        DatabaseUrl::Sqlite(_) => (rows / 100).clamp(MAX_NEW_RECORDS, MAX_BATCH),
+        DatabaseUrl::Sqlite(_) => (rows / 100).clamp(MAX_NEW_RECORDS, MAX_SQLITE_BATCH_ROWS),
         DatabaseUrl::MySql(_) => MAX_NEW_RECORDS,
     }
 }
 
 /// What the inventory has of some rows.
 #[derive(Default)]
-struct Known {
+struct StoredData {
     variants: HashMap<Sku, Id>,
     /// Only for the variants that a row wants to give a new SKU.
     skus: HashMap<Id, Sku>,
@@ -125,8 +127,8 @@ struct Known {
     products: HashMap<Id, Vec<Id>>,
 }
 
-impl Known {
-    async fn read(inventory: &Inventory, names: &[&Name]) -> Result<Self, Error> {
+impl StoredData {
+    async fn read(inventory: &Inventory, names: &[&RecordName]) -> Result<Self, Error> {
         let skus: Vec<_> = names.iter().filter_map(|name| name.sku.clone()).collect();
         let mut known = Self {
             variants: inventory.variants_of(&skus).await?,
@@ -145,11 +147,11 @@ impl Known {
         &mut self,
         inventory: &Inventory,
         file: &StockFile,
-        entries: &[Entry<Row>],
+        entries: &[RowEntry<Row>],
     ) -> Result<(), Error> {
         let variant_ids: Vec<_> = entries
             .iter()
-            .filter_map(Entry::row)
+            .filter_map(RowEntry::row)
             .filter(|row| row.product_id.is_some())
             .filter_map(|row| self.keys(&row.name).next())
             .filter(|key| file.options.regroup || !self.records.contains_key(key))
@@ -162,13 +164,13 @@ impl Known {
         Ok(())
     }
 
-    fn new_sku<'a>(&self, name: &'a Name) -> Option<&'a Sku> {
+    fn new_sku<'a>(&self, name: &'a RecordName) -> Option<&'a Sku> {
         let sku = name.sku.as_ref();
         sku.filter(|sku| !self.variants.contains_key(*sku))
     }
 
     /// The record of the SKU, and then that of the variant if it is another one.
-    fn keys(&self, name: &Name) -> impl Iterator<Item = StockKey> + use<> {
+    fn keys(&self, name: &RecordName) -> impl Iterator<Item = StockKey> + use<> {
         let bound = name.sku.as_ref().and_then(|sku| self.variants.get(sku));
         let bound = bound.copied();
         let other = name.variant_id.filter(|named| Some(*named) != bound);
@@ -180,74 +182,79 @@ impl Known {
         })
     }
 
-    fn mentions(&self, entry: &Entry<Found>) -> Vec<Mention> {
-        let mention = |name: &Name| Mention {
+    fn invalid_targets(&self, entry: &RowEntry<ResolvedRow>) -> Vec<InvalidRowTarget> {
+        let target = |name: &RecordName| InvalidRowTarget {
             line: entry.line,
             sku: name.sku.clone(),
             variant_ids: self.keys(name).map(|key| key.variant_id).collect(),
             warehouse_id: entry.name.as_ref().map(|name| name.warehouse_id),
         };
-        entry.names().map(mention).collect()
+        entry.names().map(target).collect()
     }
 
-    fn find(&self, row: Row, file: &StockFile) -> Result<Found, Problem> {
+    fn resolve(&self, row: Row, file: &StockFile) -> Result<ResolvedRow, Problem> {
         let key = self.keys(&row.name).next();
         let columns = file.columns();
         let products = key.and_then(|key| self.products.get(&key.variant_id));
         let is_other = |stored: &Id| row.product_id.is_some_and(|named| named != *stored);
-        let found = Found {
+        let resolved = ResolvedRow {
             other_product: products.into_iter().flatten().copied().find(is_other),
             variant_id: key.map(|key| key.variant_id),
             new_sku: self.new_sku(&row.name).cloned(),
             record: key.and_then(|key| self.records.get(&key).copied()),
             row,
         };
-        self.check_binding(&found, file)?;
-        check_record(&found, file)?;
+        self.check_sku_binding(&resolved, file)?;
+        check_record(&resolved, file)?;
         if columns.position(Role::Quantity).is_none()
-            && !found.row.has_units()
+            && !resolved.row.has_units()
             && products.is_none()
         {
             let cause = "the item does not exist, and the file has no quantity to create it with";
-            return Err(found.row.problem(columns, found.row.name.role(), cause));
+            return Err(resolved
+                .row
+                .problem(columns, resolved.row.name.role(), cause));
         }
-        Ok(found)
+        Ok(resolved)
     }
 
-    fn check_binding(&self, found: &Found, file: &StockFile) -> Result<(), Problem> {
+    fn check_sku_binding(&self, resolved: &ResolvedRow, file: &StockFile) -> Result<(), Problem> {
         let columns = file.columns();
-        let (Some(named), Some(bound)) = (found.row.name.variant_id, found.variant_id) else {
+        let (Some(named), Some(bound)) = (resolved.row.name.variant_id, resolved.variant_id) else {
             return Ok(());
         };
         if named != bound {
             let cause = format!("this row's SKU belongs to variant {bound}");
-            let cause = columns.about_ids(Role::VariantId, cause);
-            return Err(found.row.problem(columns, Role::VariantId, cause));
+            let cause = columns.with_supplier_id_advice(Role::VariantId, cause);
+            return Err(resolved.row.problem(columns, Role::VariantId, cause));
         }
-        let (Some(_), Some(other)) = (&found.new_sku, self.skus.get(&named)) else {
+        let (Some(_), Some(other)) = (&resolved.new_sku, self.skus.get(&named)) else {
             return Ok(());
         };
         let cause = format!(
             "variant {named} has the SKU {}; to rename it, send POST /v1/skus/rename with `from` and \
              `to`",
-            shown(other.as_str())
+            quoted(other.as_str())
         );
         let cause = match file.options.add {
-            Some(_) => columns.about_ids(Role::VariantId, cause),
+            Some(_) => columns.with_supplier_id_advice(Role::VariantId, cause),
             None => format!("{cause}, or ignore this column with --column sku="),
         };
-        Err(found.row.problem(columns, Role::Sku, cause))
+        Err(resolved.row.problem(columns, Role::Sku, cause))
     }
 }
 
-fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(), Problem> {
+fn check_record(
+    ResolvedRow { row, record, .. }: &ResolvedRow,
+    file: &StockFile,
+) -> Result<(), Problem> {
     let columns = file.columns();
     let regroups = file.options.regroup;
     match (record, row.product_id, row.committed) {
         (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
             let cause = format!("the record belongs to product {}", record.product_id);
             let cause = match file.options.add {
-                Some(_) => columns.about_ids(Role::ProductId, cause),
+                Some(_) => columns.with_supplier_id_advice(Role::ProductId, cause),
                 None => format!(
                     "{cause}; --regroup moves its variant to this product. To keep the record's \
                      stock, also pass --create-only"

@@ -7,21 +7,21 @@ use std::collections::HashMap;
 
 use sha2::{Digest as _, Sha256};
 
-use super::batches::Found;
-use super::plan::{Outcome, Plan};
+use super::batches::ResolvedRow;
+use super::plan::{Plan, RowOutcome};
 use crate::domain::note::Reference;
 use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::RequestId;
-use crate::files::error::{Problem, shown};
+use crate::files::error::{Problem, quoted};
 use crate::files::read::columns::{Columns, Role};
 use crate::files::read::rows::Row;
 use crate::inventory::{Error, Inventory};
 
 /// The units that earlier imports of a delivery have added to records.
 #[derive(Debug, Default)]
-pub(super) struct Booked(HashMap<StockKey, Quantity>);
+pub(super) struct BookedUnits(HashMap<StockKey, Quantity>);
 
-impl Booked {
+impl BookedUnits {
     pub(super) async fn read(
         inventory: &Inventory,
         delivery: &Reference,
@@ -39,34 +39,44 @@ impl Booked {
     }
 
     /// Compares a row, which has the sum of its record's rows, with what is booked.
-    pub(super) fn decide(&self, found: Found, delivery: &Reference, columns: &Columns) -> Outcome {
-        let Found { row, record, .. } = found;
+    pub(super) fn decide(
+        &self,
+        resolved: ResolvedRow,
+        delivery: &Reference,
+        columns: &Columns,
+    ) -> RowOutcome {
+        let ResolvedRow { row, record, .. } = resolved;
         let Some(units) = row.quantity else {
-            return Outcome::Blank;
+            return RowOutcome::Blank;
         };
         match record.and_then(|record| self.0.get(&record.key)) {
-            Some(booked) if *booked == units => return Outcome::Booked,
+            Some(booked) if *booked == units => return RowOutcome::Booked,
             Some(booked) => {
-                return Outcome::Refused(other_quantity(&row, Some(*booked), delivery, columns));
+                return RowOutcome::Refused(quantity_conflict(
+                    &row,
+                    Some(*booked),
+                    delivery,
+                    columns,
+                ));
             }
-            None if units.get() == 0 && record.is_some() => return Outcome::Unchanged,
+            None if units.get() == 0 && record.is_some() => return RowOutcome::Unchanged,
             None => {}
         }
         let present = record.map_or(0, |record| record.levels.stock());
         match Quantity::new(present + units.get()) {
-            Ok(stock) => Outcome::Changed(Box::new(Plan {
-                names: found.new_sku.is_some(),
+            Ok(stock) => RowOutcome::Changed(Box::new(Plan {
+                assigns_sku: resolved.new_sku.is_some(),
                 row,
                 record,
                 stock,
-                is_short: false,
+                has_shortage: false,
                 regroups: None,
                 adds: Some(units),
                 key: record.map(|record| record.key),
             })),
             Err(error) => {
                 let cause = format!("the stock of {} would be too large: {error}", row.name);
-                Outcome::Refused(row.problem(columns, Role::Quantity, cause))
+                RowOutcome::Refused(row.problem(columns, Role::Quantity, cause))
             }
         }
     }
@@ -74,7 +84,7 @@ impl Booked {
 
 /// The rejection of a row whose record has got other units from this delivery. `booked` is their
 /// number, if it is known.
-pub(super) fn other_quantity(
+pub(super) fn quantity_conflict(
     row: &Row,
     booked: Option<Quantity>,
     delivery: &Reference,
@@ -86,7 +96,7 @@ pub(super) fn other_quantity(
          book only the difference, in a separate file and under a new id. If the file shows a \
          running total, subtract all earlier parts, including those with other ids. If fewer have \
          arrived, take the surplus back with a `remove` operation",
-        shown(delivery.as_str()),
+        quoted(delivery.as_str()),
         booked.unwrap_or_default(),
         row.name
     );

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use super::batches::{Found, Mention};
+use super::batches::{InvalidRowTarget, ResolvedRow};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 use crate::files::error::Problem;
@@ -12,7 +12,7 @@ use crate::files::read::columns::Columns;
 /// How rows name a variant. A SKU counts by itself too, because it may get its variant during the
 /// import.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum Variant {
+enum VariantRef {
     Sku(Sku),
     Id(Id),
 }
@@ -20,26 +20,26 @@ enum Variant {
 /// The first invalid line of each record. Without a warehouse, the line may be meant for any record
 /// of the variant.
 #[derive(Debug, Default)]
-pub(super) struct Incomplete(HashMap<(Variant, Option<Id>), u64>);
+pub(super) struct IncompleteRecords(HashMap<(VariantRef, Option<Id>), u64>);
 
-impl Incomplete {
-    pub(super) fn add(&mut self, mention: Mention) {
-        let ids = mention.variant_ids.into_iter().map(Variant::Id);
-        for variant in ids.chain(mention.sku.map(Variant::Sku)) {
-            let record = (variant, mention.warehouse_id);
-            self.0.entry(record).or_insert(mention.line);
+impl IncompleteRecords {
+    pub(super) fn add(&mut self, target: InvalidRowTarget) {
+        let ids = target.variant_ids.into_iter().map(VariantRef::Id);
+        for variant in ids.chain(target.sku.map(VariantRef::Sku)) {
+            let record = (variant, target.warehouse_id);
+            self.0.entry(record).or_insert(target.line);
         }
     }
 
     /// Rejects a valid row if an invalid one may have further units of its record.
-    pub(super) fn check(&self, found: &Found, columns: &Columns) -> Result<(), Problem> {
+    pub(super) fn check(&self, resolved: &ResolvedRow, columns: &Columns) -> Result<(), Problem> {
         if self.0.is_empty() {
             return Ok(());
         }
-        let name = &found.row.name;
+        let name = &resolved.row.name;
         let variants = [
-            name.sku.clone().map(Variant::Sku),
-            found.variant_id.map(Variant::Id),
+            name.sku.clone().map(VariantRef::Sku),
+            resolved.variant_id.map(VariantRef::Id),
         ];
         for variant in variants.into_iter().flatten() {
             for warehouse_id in [Some(name.warehouse_id), None] {
@@ -48,7 +48,7 @@ impl Incomplete {
                         "the invalid line {line} may have more units for this record, and a \
                          record's rows can only be booked together"
                     );
-                    return Err(found.row.problem(columns, name.role(), cause));
+                    return Err(resolved.row.problem(columns, name.role(), cause));
                 }
             }
         }

@@ -4,10 +4,10 @@ mod forms;
 
 use std::collections::HashMap;
 
-use self::forms::{Form, damaged_forms, folded, form_of_date};
+use self::forms::{SkuForm, damaged_forms, date_key_of, normalized};
 use super::repeats::Claims;
 use crate::domain::sku::Sku;
-use crate::files::error::shown;
+use crate::files::error::quoted;
 
 /// The new SKUs of a file.
 #[derive(Debug, Default)]
@@ -18,22 +18,25 @@ pub(super) struct NewSkus {
 
 impl NewSkus {
     pub(super) fn add(&mut self, line: u64, sku: &Sku) {
-        self.texts.add(line, folded(sku.as_str()), sku, ());
-        if let Some(date) = form_of_date(sku.as_str()) {
+        self.texts.add(line, normalized(sku.as_str()), sku, ());
+        if let Some(date) = date_key_of(sku.as_str()) {
             self.dates.add(line, date, sku, ());
         }
     }
 
     /// Compares them with each other.
     pub(super) fn compare(mut self) -> Lookalikes {
-        let mut others = HashMap::new();
+        let mut similar_skus = HashMap::new();
         for claims in self.texts.by_subject() {
             for claim in claims.iter().filter(|claim| claim.value != claims[0].value) {
-                others.insert(claim.line, format!("the one in line {}", claims[0].line));
+                similar_skus.insert(claim.line, format!("the one in line {}", claims[0].line));
             }
         }
         self.dates.sort();
-        Lookalikes { new: self, others }
+        Lookalikes {
+            new: self,
+            similar_skus,
+        }
     }
 }
 
@@ -42,7 +45,7 @@ impl NewSkus {
 pub(super) struct Lookalikes {
     new: NewSkus,
     /// For each line with a lookalike, the words that name the other SKU.
-    pub(super) others: HashMap<u64, String>,
+    pub(super) similar_skus: HashMap<u64, String>,
 }
 
 impl Lookalikes {
@@ -53,11 +56,11 @@ impl Lookalikes {
         }
         for form in damaged_forms(known.as_str()) {
             let lines = match form {
-                Form::Text(text) => self.new.texts.lines_against(text, known),
-                Form::Date(date) => self.new.dates.lines_against(date, known),
+                SkuForm::Text(text) => self.new.texts.conflicting_lines(text, known),
+                SkuForm::Date(date) => self.new.dates.conflicting_lines(date, known),
             };
             for line in lines {
-                self.others.insert(line, shown(known.as_str()));
+                self.similar_skus.insert(line, quoted(known.as_str()));
             }
         }
     }

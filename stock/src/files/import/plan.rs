@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::absent::Removal;
-use super::batches::Found;
+use super::absent::AbsentRemoval;
+use super::batches::ResolvedRow;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::files::error::Problem;
@@ -16,7 +16,7 @@ use crate::store::PageSize;
 
 /// What happens to a row, or to a record without one.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum RowOutcome {
     Changed(Box<Plan>),
     /// The record has this stock already.
     Unchanged,
@@ -29,13 +29,13 @@ pub(crate) enum Outcome {
     /// The record exists, and the import only creates records.
     Existing,
     /// No row names the record, and its available units are removed.
-    Removed(Removal),
+    Removed(AbsentRemoval),
     Invalid(Problem),
     /// The row is valid, but the present stock does not allow it.
     Refused(Problem),
 }
 
-impl Outcome {
+impl RowOutcome {
     pub(super) fn plan(&self) -> Option<&Plan> {
         match self {
             Self::Changed(plan) => Some(plan),
@@ -53,10 +53,10 @@ pub(crate) struct Plan {
     /// The stock afterwards.
     pub(super) stock: Quantity,
     /// Whether the variant gets the SKU of the row.
-    pub(crate) names: bool,
+    pub(crate) assigns_sku: bool,
     /// Whether orders hold more than the row's quantity. Then the available units are removed,
     /// however many there are by then.
-    pub(super) is_short: bool,
+    pub(super) has_shortage: bool,
     pub(crate) regroups: Option<Regrouping>,
     /// The units of a delivery. They are added to the stock that the record has by then.
     pub(crate) adds: Option<Quantity>,
@@ -73,11 +73,11 @@ pub(crate) struct Regrouping {
 }
 
 impl Regrouping {
-    fn of(found: &Found) -> Option<Self> {
+    fn of(resolved: &ResolvedRow) -> Option<Self> {
         Some(Self {
-            variant_id: found.variant_id?,
-            from: found.other_product?,
-            to: found.row.product_id?,
+            variant_id: resolved.variant_id?,
+            from: resolved.other_product?,
+            to: resolved.row.product_id?,
         })
     }
 }
@@ -115,7 +115,7 @@ impl fmt::Display for Plan {
             }
             (Some(_), None) => write!(f, "keep {name} at {stock}")?,
         }
-        if let Some(record) = self.record.filter(|_| self.names) {
+        if let Some(record) = self.record.filter(|_| self.assigns_sku) {
             write!(f, ", and give variant {} this SKU", record.key.variant_id)?;
         }
         if let Some(Regrouping { from, to, .. }) = self.regroups {
@@ -129,14 +129,14 @@ impl fmt::Display for Plan {
 pub(super) async fn decide(
     inventory: &Inventory,
     file: &StockFile,
-    found: Found,
-) -> Result<Outcome, Error> {
-    let regroups = Regrouping::of(&found).filter(|_| file.options.regroup);
-    let Found { row, record, .. } = found;
+    resolved: ResolvedRow,
+) -> Result<RowOutcome, Error> {
+    let regroups = Regrouping::of(&resolved).filter(|_| file.options.regroup);
+    let ResolvedRow { row, record, .. } = resolved;
     if let Some(record) = record
-        && let Some(problem) = rejection(inventory, file, &row, record).await?
+        && let Some(problem) = find_refusal(inventory, file, &row, record).await?
     {
-        return Ok(Outcome::Refused(problem));
+        return Ok(RowOutcome::Refused(problem));
     }
     let present = record.map(|record| record.levels.stock());
     let quantity = row.quantity.map(Quantity::get);
@@ -144,28 +144,28 @@ pub(super) async fn decide(
     let stock = quantity.or(present).or(expected).unwrap_or(0);
     let ordered = record.map_or(0, ordered_units);
     let plan = Plan {
-        names: found.new_sku.is_some() && row.has_units(),
+        assigns_sku: resolved.new_sku.is_some() && row.has_units(),
         row,
         record,
         stock: Quantity::new(stock.max(ordered))?,
-        is_short: stock < ordered,
+        has_shortage: stock < ordered,
         regroups,
         adds: None,
         key: record.map(|record| record.key),
     };
-    let sets_stock = plan.creates() || plan.resets().is_some() || plan.is_short;
+    let sets_stock = plan.creates() || plan.resets().is_some() || plan.has_shortage;
     let has_only_products = file.columns().position(Role::Quantity).is_none();
-    Ok(if sets_stock || plan.names || regroups.is_some() {
-        Outcome::Changed(Box::new(plan))
+    Ok(if sets_stock || plan.assigns_sku || regroups.is_some() {
+        RowOutcome::Changed(Box::new(plan))
     } else if quantity.is_some() || has_only_products {
-        Outcome::Unchanged
+        RowOutcome::Unchanged
     } else {
-        Outcome::Blank
+        RowOutcome::Blank
     })
 }
 
 /// Why the database would reject the quantity of a row. It checks that again when it writes.
-async fn rejection(
+async fn find_refusal(
     inventory: &Inventory,
     file: &StockFile,
     row: &Row,
@@ -178,7 +178,7 @@ async fn rejection(
     let name = &row.name;
     let stock = record.levels.stock();
     if let Some(expected) = row.expected.filter(|expected| expected.get() != stock) {
-        if stock == quantity.get() && was_applied(inventory, record.key, expected).await? {
+        if stock == quantity.get() && is_count_applied(inventory, record.key, expected).await? {
             return Ok(None);
         }
         let cause = format!("{name} now has a stock of {stock}: count it again");
@@ -187,11 +187,16 @@ async fn rejection(
     let is_rejected = quantity.get() < ordered_units(record)
         && file.options.below_committed == BelowCommitted::Refuse;
     let (locked, reserved) = (record.levels.locked(), record.levels.reserved());
-    Ok(is_rejected.then(|| below_committed(row, columns, locked, reserved)))
+    Ok(is_rejected.then(|| below_committed_problem(row, columns, locked, reserved)))
 }
 
 /// The rejection of a row whose quantity is less than orders hold.
-pub(super) fn below_committed(row: &Row, columns: &Columns, locked: u64, reserved: u64) -> Problem {
+pub(super) fn below_committed_problem(
+    row: &Row,
+    columns: &Columns,
+    locked: u64,
+    reserved: u64,
+) -> Problem {
     let cause = format!(
         "{} has {locked} locked and {reserved} reserved units, which the quantity must include. Its \
          available units stay on sale; --below-committed zero removes them",
@@ -206,7 +211,7 @@ pub(super) fn ordered_units(record: StockRecord) -> u64 {
 
 /// Whether the record got its stock from its creation, or from a reset of the `expected` stock.
 /// Otherwise a sale has brought it to the counted number by chance, and the count is out of date.
-async fn was_applied(
+async fn is_count_applied(
     inventory: &Inventory,
     key: StockKey,
     expected: Quantity,

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, Hash, RandomState};
 
-use super::batches::Found;
+use super::batches::ResolvedRow;
 use crate::domain::operation::Quantity;
 use crate::domain::sku::Sku;
 use crate::files::error::Problem;
@@ -56,7 +56,7 @@ impl<T> Claims<T> {
     }
 
     /// The lines that give this subject another value. The claims must be sorted.
-    pub(super) fn lines_against(&self, subject: impl Hash, value: impl Hash) -> Vec<u64> {
+    pub(super) fn conflicting_lines(&self, subject: impl Hash, value: impl Hash) -> Vec<u64> {
         let value = self.hasher.hash_one((value, &subject));
         let subject = self.hasher.hash_one(&subject);
         let first = self.claims.partition_point(|claim| claim.subject < subject);
@@ -69,25 +69,25 @@ impl<T> Claims<T> {
 
 /// What a row is to another row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum RowRelation {
     /// An earlier row says the same, or has the units of this one too.
     Repeat,
     /// The row in the `first` line has the same values, but differs in other cells.
     Similar { first: u64 },
     /// The row stands for all rows of its record, which have these units together.
-    Total(Units),
+    Total(RowUnits),
     /// The row in the `other` line has another value in the column with this role.
     Contradiction { other: u64, role: Role },
 }
 
 /// The units of one or more rows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Units {
+pub(super) struct RowUnits {
     quantity: Option<u64>,
     expected: Option<u64>,
 }
 
-impl Units {
+impl RowUnits {
     /// Each row of an export has the stock of the whole record. In other files, a row without a
     /// count has its expected units.
     fn total(parts: &[Claim<Self>], columns: &Columns) -> Self {
@@ -110,7 +110,7 @@ impl Units {
     }
 
     /// Replaces the units of a row.
-    pub(super) fn give_to(self, row: &mut Row, columns: &Columns) -> Result<(), Problem> {
+    pub(super) fn apply_to(self, row: &mut Row, columns: &Columns) -> Result<(), Problem> {
         let checked = |units: Option<u64>| {
             units.map(Quantity::new).transpose().map_err(|error| {
                 let cause = format!("the sum of this record's rows is too large: {error}");
@@ -127,11 +127,11 @@ impl Units {
 
 /// The claims of all rows so far.
 #[derive(Debug, Default)]
-pub(super) struct Repeats {
+pub(super) struct RepeatFinder {
     /// Each has the hash of its cells. Empty if the rows are added up.
     records: Claims<u64>,
     /// Empty unless the rows are added up.
-    parts: Claims<Units>,
+    parts: Claims<RowUnits>,
     variants_of_new_skus: Claims,
     new_skus_of_variants: Claims,
     /// Empty unless the import regroups.
@@ -140,16 +140,16 @@ pub(super) struct Repeats {
     new_skus: HashSet<u64>,
 }
 
-impl Repeats {
+impl RepeatFinder {
     /// Adds a row, whose cells have the hash `text`.
-    pub(super) fn add(&mut self, found: &Found, text: u64, file: &StockFile) {
-        let row = &found.row;
+    pub(super) fn add(&mut self, resolved: &ResolvedRow, cells_hash: u64, file: &StockFile) {
+        let row = &resolved.row;
         let new_sku = if file.options.sums_rows() {
-            self.first_seen_as_new(found)
+            self.sku_if_first_seen_new(resolved)
         } else {
-            found.new_sku.as_ref()
+            resolved.new_sku.as_ref()
         };
-        let variant_id = new_sku.map_or(found.variant_id, |_| row.name.variant_id);
+        let variant_id = new_sku.map_or(resolved.variant_id, |_| row.name.variant_id);
         let variant = variant_id.ok_or(&row.name.sku);
         if file.options.regroup && row.product_id.is_some() {
             self.products_of_variants
@@ -161,14 +161,14 @@ impl Repeats {
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, new_sku);
         if file.options.sums_rows() {
-            let units = Units {
+            let units = RowUnits {
                 quantity: row.quantity.map(Quantity::get),
                 expected: row.expected.map(Quantity::get),
             };
             self.parts.add(row.line, record, names, units);
         } else {
             let values = (row.quantity, row.expected, names);
-            self.records.add(row.line, record, values, text);
+            self.records.add(row.line, record, values, cells_hash);
         }
         let Some(sku) = new_sku else {
             return;
@@ -184,67 +184,75 @@ impl Repeats {
 
     /// The SKU of a row, if it was new in its first row. Another import can create it between two
     /// batches, and its rows must still have one sum.
-    fn first_seen_as_new<'a>(&mut self, found: &'a Found) -> Option<&'a Sku> {
-        let sku = found.row.name.sku.as_ref()?;
+    fn sku_if_first_seen_new<'a>(&mut self, resolved: &'a ResolvedRow) -> Option<&'a Sku> {
+        let sku = resolved.row.name.sku.as_ref()?;
         let hash = self.new_skus.hasher().hash_one(sku);
-        if found.new_sku.is_some() {
+        if resolved.new_sku.is_some() {
             self.new_skus.insert(hash);
         }
         self.new_skus.contains(&hash).then_some(sku)
     }
 
     /// The verdicts by line. If rows contradict each other, none of them is trusted.
-    pub(super) fn into_verdicts(mut self, columns: &Columns) -> HashMap<u64, Verdict> {
-        let mut verdicts = HashMap::new();
+    pub(super) fn into_relations(mut self, columns: &Columns) -> HashMap<u64, RowRelation> {
+        let mut relations = HashMap::new();
         for claims in self.records.by_subject() {
             let first = claims[0].line;
             for claim in &claims[1..] {
-                let verdict = if claim.detail == claims[0].detail {
-                    Verdict::Repeat
+                let relation = if claim.detail == claims[0].detail {
+                    RowRelation::Repeat
                 } else {
-                    Verdict::Similar { first }
+                    RowRelation::Similar { first }
                 };
-                verdicts.insert(claim.line, verdict);
+                relations.insert(claim.line, relation);
             }
-            verdicts.extend(contradictions(claims, Role::Quantity));
+            relations.extend(find_contradictions(claims, Role::Quantity));
         }
         for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
-            verdicts.extend(parts.iter().map(|part| (part.line, Verdict::Repeat)));
-            verdicts.insert(parts[0].line, Verdict::Total(Units::total(parts, columns)));
-            verdicts.extend(contradictions(parts, Role::ProductId));
+            relations.extend(parts.iter().map(|part| (part.line, RowRelation::Repeat)));
+            relations.insert(
+                parts[0].line,
+                RowRelation::Total(RowUnits::total(parts, columns)),
+            );
+            relations.extend(find_contradictions(parts, Role::ProductId));
         }
         for claims in self.products_of_variants.by_subject() {
-            verdicts.extend(contradictions(claims, Role::ProductId));
+            relations.extend(find_contradictions(claims, Role::ProductId));
         }
         for claims in self.variants_of_new_skus.by_subject() {
-            verdicts.extend(contradictions(claims, Role::VariantId));
+            relations.extend(find_contradictions(claims, Role::VariantId));
         }
         for claims in self.new_skus_of_variants.by_subject() {
-            verdicts.extend(contradictions(claims, Role::Sku));
+            relations.extend(find_contradictions(claims, Role::Sku));
         }
-        verdicts
+        relations
     }
 }
 
 /// Pairs each line with one that has another value. Empty if all agree.
-fn contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, Verdict)> {
+fn find_contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, RowRelation)> {
     let first = &claims[0];
     let Some(second) = claims.iter().find(|claim| claim.value != first.value) else {
         return Vec::new();
     };
-    let verdict = |claim: &Claim<T>| {
+    let relation = |claim: &Claim<T>| {
         let other = if claim.value == first.value {
             second.line
         } else {
             first.line
         };
-        (claim.line, Verdict::Contradiction { other, role })
+        (claim.line, RowRelation::Contradiction { other, role })
     };
-    claims.iter().map(verdict).collect()
+    claims.iter().map(relation).collect()
 }
 
-/// The message for a [`Verdict::Contradiction`].
-pub(super) fn contradiction(row: &Row, other: u64, role: Role, file: &StockFile) -> Problem {
+/// The message for a [`RowRelation::Contradiction`].
+pub(super) fn contradiction_problem(
+    row: &Row,
+    other: u64,
+    role: Role,
+    file: &StockFile,
+) -> Problem {
     let columns = file.columns();
     let what = match role {
         Role::VariantId => "gives this SKU another variant",
@@ -260,7 +268,7 @@ pub(super) fn contradiction(row: &Row, other: u64, role: Role, file: &StockFile)
     } else {
         role
     };
-    let cause = columns.about_ids(ids, format_args!("line {other} {what}"));
+    let cause = columns.with_supplier_id_advice(ids, format_args!("line {other} {what}"));
     row.problem(columns, role, cause)
 }
 
@@ -270,7 +278,7 @@ mod tests {
     use crate::domain::note::Reference;
     use crate::domain::operation::Id;
     use crate::files::read::options::Options;
-    use crate::files::read::reader::Rows;
+    use crate::files::read::reader::RowReader;
     use crate::files::read::source::Source;
 
     #[test]
@@ -279,24 +287,24 @@ mod tests {
         let mut options = Options::default();
         options.add = Reference::new("7").ok();
         let file = StockFile::new(source, &options).unwrap();
-        let (mut rows, mut repeats) = (Rows::new(&file).unwrap(), Repeats::default());
+        let (mut rows, mut repeats) = (RowReader::new(&file).unwrap(), RepeatFinder::default());
         for variant_id in [None, Id::new(1).ok()] {
             let entry = rows.next_entry().unwrap().unwrap();
             let row = entry.content.unwrap().unwrap();
-            let found = Found {
+            let resolved = ResolvedRow {
                 new_sku: row.name.sku.clone().filter(|_| variant_id.is_none()),
                 row,
                 variant_id,
                 record: None,
                 other_product: None,
             };
-            repeats.add(&found, entry.text, &file);
+            repeats.add(&resolved, entry.cells_hash, &file);
         }
-        let total = Verdict::Total(Units {
+        let total = RowRelation::Total(RowUnits {
             quantity: Some(12),
             expected: None,
         });
-        let expected = HashMap::from([(2, total), (3, Verdict::Repeat)]);
-        assert_eq!(repeats.into_verdicts(file.columns()), expected);
+        let expected = HashMap::from([(2, total), (3, RowRelation::Repeat)]);
+        assert_eq!(repeats.into_relations(file.columns()), expected);
     }
 }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::batches::Batches;
-use super::incomplete::Incomplete;
+use super::batches::BatchReader;
+use super::incomplete::IncompleteRecords;
 use super::lookalikes::{Lookalikes, NewSkus};
-use super::repeats::{Repeats, Verdict};
+use super::repeats::{RepeatFinder, RowRelation};
 use crate::domain::operation::{Id, StockKey};
 use crate::files::read::file::StockFile;
-use crate::files::read::rows::Name;
+use crate::files::read::rows::RecordName;
 use crate::inventory::{Error, Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};
 
@@ -16,10 +16,10 @@ use crate::store::{MAX_PAGE, PageSize};
 #[derive(Debug)]
 pub(crate) struct Survey {
     pub(super) from_line: u64,
-    pub(super) verdicts: HashMap<u64, Verdict>,
+    pub(super) relations: HashMap<u64, RowRelation>,
     pub(super) lookalikes: HashMap<u64, String>,
-    pub(super) incomplete: Incomplete,
-    pub(crate) stock: Stock,
+    pub(super) incomplete: IncompleteRecords,
+    pub(crate) stock: StoredStock,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
     /// The warehouses of the file that have a number.
@@ -32,7 +32,7 @@ pub(crate) struct Survey {
 
 /// What the inventory has before the import.
 #[derive(Debug, Default)]
-pub(crate) struct Stock {
+pub(crate) struct StoredStock {
     /// The warehouses that have records.
     pub(crate) warehouses: BTreeSet<Id>,
     /// The records with available units that are in a warehouse of the file, but in none of its
@@ -46,38 +46,39 @@ impl Survey {
     /// Reads the whole file, and calls `progress` after each batch.
     ///
     /// Rows before `from_line` count too: a row that repeats one of them must not be applied again.
-    pub(crate) async fn take(
+    pub(crate) async fn run(
         inventory: &Inventory,
         file: &StockFile,
         from_line: u64,
         progress: impl Fn(),
     ) -> anyhow::Result<Self> {
-        let mut batches = Batches::new(inventory, file)?;
-        let mut repeats = Repeats::default();
+        let mut batches = BatchReader::new(inventory, file)?;
+        let mut repeats = RepeatFinder::default();
         let mut new_skus = NewSkus::default();
-        let mut incomplete = Incomplete::default();
+        let mut incomplete = IncompleteRecords::default();
         let mut named = Vec::new();
         let mut has_invalid_rows = false;
         while let Some(batch) = batches.next(0).await? {
             for entry in &batch.entries {
                 has_invalid_rows |= entry.content.is_err() && entry.line >= from_line;
-                let Some(found) = entry.row() else {
+                let Some(resolved) = entry.row() else {
                     continue;
                 };
-                repeats.add(found, entry.text, file);
-                if let Some(sku) = &found.new_sku {
+                repeats.add(resolved, entry.cells_hash, file);
+                if let Some(sku) = &resolved.new_sku {
                     new_skus.add(entry.line, sku);
                 }
             }
             named.extend(batch.named);
-            for mention in batch.mentions {
-                incomplete.add(mention);
+            for target in batch.invalid_targets {
+                incomplete.add(target);
             }
             progress();
         }
-        let mut verdicts = repeats.into_verdicts(file.columns());
-        verdicts.retain(|line, _| *line >= from_line);
-        let is_invalid = |verdict: &Verdict| matches!(verdict, Verdict::Contradiction { .. });
+        let mut relations = repeats.into_relations(file.columns());
+        relations.retain(|line, _| *line >= from_line);
+        let is_invalid =
+            |relation: &RowRelation| matches!(relation, RowRelation::Contradiction { .. });
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.compare();
         // A delivery does not list the stock of a warehouse, so no record is absent from it.
@@ -87,11 +88,11 @@ impl Survey {
         };
         Ok(Self {
             from_line,
-            has_invalid_rows: has_invalid_rows || verdicts.values().any(is_invalid),
-            verdicts,
+            has_invalid_rows: has_invalid_rows || relations.values().any(is_invalid),
+            relations,
             incomplete,
-            stock: Stock::read(inventory, named, listed, &mut lookalikes).await?,
-            lookalikes: lookalikes.others,
+            stock: StoredStock::read(inventory, named, listed, &mut lookalikes).await?,
+            lookalikes: lookalikes.similar_skus,
             warehouses: seen.warehouses,
             unnumbered: seen.unnumbered,
             unreadable: seen.unreadable,
@@ -99,7 +100,7 @@ impl Survey {
     }
 }
 
-impl Stock {
+impl StoredStock {
     /// Reads all records, and compares their SKUs with the new ones.
     async fn read(
         inventory: &Inventory,
@@ -125,7 +126,7 @@ impl Stock {
                     && named.binary_search(&key).is_err()
                 {
                     stock.absent.push(key);
-                    let words = || Name::of(record).to_string();
+                    let words = || RecordName::of(record).to_string();
                     stock.first_absent.get_or_insert_with(words);
                 }
             }

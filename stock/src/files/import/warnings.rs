@@ -2,37 +2,39 @@
 
 use std::collections::HashMap;
 
-use super::batches::Found;
-use super::plan::{Outcome, Plan, ordered_units};
+use super::batches::ResolvedRow;
+use super::plan::{Plan, RowOutcome, ordered_units};
 use super::survey::Survey;
 use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
 use crate::files::error::{Problem, Topic};
 use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
-use crate::files::read::number::KEPT_DIGITS;
-use crate::files::read::rows::{Entry, Share};
+use crate::files::read::number::MAX_SPREADSHEET_DIGITS;
+use crate::files::read::rows::{ColumnUnits, RowEntry};
 use crate::inventory::{Error, Inventory};
 
 /// The warnings about the changes of a batch.
-pub(super) async fn of_changes(
+pub(super) async fn for_changes(
     inventory: &Inventory,
     columns: &Columns,
     survey: &Survey,
-    outcomes: &[Outcome],
+    outcomes: &[RowOutcome],
 ) -> Result<Vec<Problem>, Error> {
-    let plans: Vec<_> = outcomes.iter().filter_map(Outcome::plan).collect();
-    let raised = plans.iter().filter_map(|plan| raised_unchecked(plan));
+    let plans: Vec<_> = outcomes.iter().filter_map(RowOutcome::plan).collect();
+    let raised = plans
+        .iter()
+        .filter_map(|plan| raised_without_expected(plan));
     let raised: Vec<_> = raised.map(|record| record.id).collect();
     let store = inventory.instance().store();
     let last_actions = store.last_counts_or_shipments(&raised).await?;
     let mut warnings = Vec::new();
     for plan in plans {
-        warnings.extend(doubtful_name(plan, columns, survey));
+        warnings.extend(suspicious_name(plan, columns, survey));
         warnings.extend(shortage(plan, columns));
         if plan.creates() || plan.resets().is_some() {
             warnings.extend(units_not_for_sale(plan, columns));
-            warnings.extend(orders_taken_twice(plan, columns));
+            warnings.extend(orders_subtracted_twice(plan, columns));
             warnings.extend(shipped_units(plan, columns, &last_actions));
         }
     }
@@ -40,36 +42,38 @@ pub(super) async fn of_changes(
 }
 
 /// A new record has another product than the other records of its variant.
-pub(super) fn second_product(entry: &Entry<Found>, file: &StockFile) -> Option<Problem> {
-    let found = entry.row().filter(|found| found.record.is_none())?;
-    let other = found.other_product.filter(|_| !file.options.regroup)?;
+pub(super) fn second_product(entry: &RowEntry<ResolvedRow>, file: &StockFile) -> Option<Problem> {
+    let resolved = entry.row().filter(|resolved| resolved.record.is_none())?;
+    let other = resolved.other_product.filter(|_| !file.options.regroup)?;
     let cause = format!(
         "the variant has product {other} in another warehouse, and per-customer limits count each \
          product separately"
     );
     let cause = match file.options.add {
-        Some(_) => file.columns().about_ids(Role::ProductId, cause),
+        Some(_) => file
+            .columns()
+            .with_supplier_id_advice(Role::ProductId, cause),
         None => format!("{cause}; --regroup gives all its records this product"),
     };
-    let warning = found.row.problem(file.columns(), Role::ProductId, cause);
-    Some(warning.about(Topic::SecondProduct))
+    let warning = resolved.row.problem(file.columns(), Role::ProductId, cause);
+    Some(warning.with_topic(Topic::SecondProduct))
 }
 
 /// Orders keep units that the file says are not there.
 pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
-    plan.is_short.then(|| {
+    plan.has_shortage.then(|| {
         let cause = format!(
             "orders hold more of {} than this quantity, and keep their units. If an order expires \
              or is cancelled, its units go back on sale, so set the stock again then",
             plan.row.name
         );
         let warning = plan.row.problem(columns, Role::Quantity, cause);
-        warning.about(Topic::Shortage)
+        warning.with_topic(Topic::Shortage)
     })
 }
 
 /// A new SKU or a new record may be a damaged name of a known one, which then keeps its old stock.
-fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Problem> {
+fn suspicious_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Problem> {
     let row = &plan.row;
     if let Some(other) = survey.lookalikes.get(&row.line) {
         let mut cause = format!(
@@ -82,19 +86,19 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
         }
         return Some(
             row.problem(columns, Role::Sku, cause)
-                .about(Topic::Lookalike),
+                .with_topic(Topic::Lookalike),
         );
     }
     if !plan.creates() {
         return None;
     }
     let digits = row.name.variant_id.unwrap_or_default().to_string();
-    let lost = digits.get(KEPT_DIGITS..).unwrap_or_default();
+    let lost = digits.get(MAX_SPREADSHEET_DIGITS..).unwrap_or_default();
     if lost.len() > 1 && lost.bytes().all(|digit| digit == b'0') {
         let cause = "this new id ends with zeros, as if a spreadsheet had rounded it";
         return Some(row.problem(columns, Role::VariantId, cause));
     }
-    if !columns.is_stock_take() || plan.adds.is_some() || survey.stock.warehouses.is_empty() {
+    if !columns.is_stock_count() || plan.adds.is_some() || survey.stock.warehouses.is_empty() {
         return None;
     }
     let cause = format!(
@@ -102,15 +106,15 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
         row.name
     );
     let warning = row.problem(columns, row.name.role(), cause);
-    Some(warning.about(Topic::CreatedByCount))
+    Some(warning.with_topic(Topic::CreatedByCount))
 }
 
 /// Another system holds back units that the quantity includes.
 fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
     let held = plan.record.map_or(0, ordered_units);
-    let is_foreign = |committed: &Share| committed.units > held && !columns.is_export();
+    let is_foreign = |committed: &ColumnUnits| committed.units > held && !columns.is_export();
     let share = plan.row.unavailable;
-    let Share { position, units } = share.or(plan.row.committed.filter(is_foreign))?;
+    let ColumnUnits { position, units } = share.or(plan.row.committed.filter(is_foreign))?;
     let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
     if let Some(advice) = columns.advice_for_available_units() {
         cause = format!("{cause}; {advice}");
@@ -118,7 +122,7 @@ fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
     Some(columns.problem(plan.row.line, Some(position), units, cause))
 }
 
-fn orders_taken_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
+fn orders_subtracted_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
     let ordered = plan.record.map_or(0, ordered_units);
     (ordered > 0 && columns.reads_available_units()).then(|| {
         let cause = format!(
@@ -127,7 +131,7 @@ fn orders_taken_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
             plan.row.name
         );
         let warning = plan.row.problem(columns, Role::Quantity, cause);
-        warning.about(Topic::OrdersTakenTwice)
+        warning.with_topic(Topic::OrdersSubtractedTwice)
     })
 }
 
@@ -137,7 +141,7 @@ fn shipped_units(
     columns: &Columns,
     last_actions: &HashMap<u64, Operation>,
 ) -> Option<Problem> {
-    let record = raised_unchecked(plan)?;
+    let record = raised_without_expected(plan)?;
     let shipments = match last_actions.get(&record.id) {
         Some(Operation::Reset) => return None,
         Some(_) => "units were shipped",
@@ -152,11 +156,11 @@ fn shipped_units(
         record.levels.stock()
     );
     let warning = plan.row.problem(columns, Role::Quantity, cause);
-    Some(warning.about(Topic::ShippedUnits))
+    Some(warning.with_topic(Topic::ShippedUnits))
 }
 
 /// The record, if a row without `expected` raises its stock.
-fn raised_unchecked(plan: &Plan) -> Option<StockRecord> {
+fn raised_without_expected(plan: &Plan) -> Option<StockRecord> {
     let is_raised = |record: &StockRecord| record.levels.stock() < plan.stock.get();
     let record = plan.resets().filter(is_raised);
     record.filter(|_| plan.row.expected.is_none())

@@ -9,7 +9,7 @@ mod additions;
 use std::collections::HashMap;
 use std::time::Duration;
 
-use super::plan::{Outcome, Plan, below_committed};
+use super::plan::{Plan, RowOutcome, below_committed_problem};
 use super::{absent, warnings};
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
@@ -26,30 +26,30 @@ use crate::inventory::{Error, ErrorKind, Inventory, NewRecord};
 use crate::repository::RepositoryError;
 
 /// The reason that the log has for each addition, reset and removal.
-const REASON: &str = "import";
+const LOG_REASON: &str = "import";
 
 /// How often a request is sent while the database is busy or its response is lost.
-const ATTEMPTS: u32 = 5;
+const MAX_ATTEMPTS: u32 = 5;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// How often the removals of a batch are read again while orders take units of their records.
-const REMOVAL_ATTEMPTS: u32 = 50;
+const MAX_REMOVAL_ATTEMPTS: u32 = 50;
 
 /// The quantities that the file has for records.
-type Counts = HashMap<StockKey, Quantity>;
+type CountedQuantities = HashMap<StockKey, Quantity>;
 
-/// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`]. Applies each
-/// [`Outcome::Removed`].
+/// Applies each [`RowOutcome::Changed`], or turns it into [`RowOutcome::Refused`]. Applies each
+/// [`RowOutcome::Removed`].
 ///
 /// Returns the warnings that have come up only now.
 pub(super) async fn write(
     inventory: &Inventory,
     file: &StockFile,
-    outcomes: &mut [Outcome],
+    outcomes: &mut [RowOutcome],
 ) -> anyhow::Result<Vec<Problem>> {
     let columns = file.columns();
-    let reason = Reason::new(REASON)?;
+    let reason = Reason::new(LOG_REASON)?;
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         regroup_all(inventory, columns, outcomes).await?;
     }
@@ -60,8 +60,14 @@ pub(super) async fn write(
             additions::add_all(inventory, columns, outcomes, delivery, &reason).await?;
         }
         shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
-        empty_short_records(inventory, columns, outcomes, &reason).await?;
-        remove_all(inventory, &absent_keys(outcomes), &Counts::new(), &reason).await?;
+        resolve_shortages(inventory, columns, outcomes, &reason).await?;
+        remove_all(
+            inventory,
+            &absent_keys(outcomes),
+            &CountedQuantities::new(),
+            &reason,
+        )
+        .await?;
     }
     Ok(shortages)
 }
@@ -69,19 +75,24 @@ pub(super) async fn write(
 async fn regroup_all(
     inventory: &Inventory,
     columns: &Columns,
-    outcomes: &mut [Outcome],
+    outcomes: &mut [RowOutcome],
 ) -> Result<(), Error> {
-    while let Some((places, moves)) = select(outcomes, |plan| plan.regroups) {
-        let products: HashMap<_, _> = moves.iter().map(|it| (it.variant_id, it.to)).collect();
-        let error = match patiently(inventory, || inventory.regroup(&products)).await {
+    while let Some((positions, moves)) = select_lines(outcomes, |plan| plan.regroups) {
+        let products: HashMap<_, _> = moves
+            .iter()
+            .map(|regrouping| (regrouping.variant_id, regrouping.to))
+            .collect();
+        let error = match with_retries(inventory, || inventory.regroup(&products)).await {
             Ok(()) => break,
             Err(error) if is_temporary(inventory, &error) => return Err(error),
             Err(error) => error,
         };
         let rejected = error.key().map(|key| key.variant_id);
-        let index = moves.iter().position(|it| Some(it.variant_id) == rejected);
+        let index = moves
+            .iter()
+            .position(|regrouping| Some(regrouping.variant_id) == rejected);
         let index = index.ok_or_else(|| error.clone())?;
-        reject(&mut outcomes[places[index]], columns, &error);
+        refuse_row(&mut outcomes[positions[index]], columns, &error);
     }
     Ok(())
 }
@@ -89,18 +100,20 @@ async fn regroup_all(
 async fn create_all(
     inventory: &Inventory,
     columns: &Columns,
-    outcomes: &mut [Outcome],
+    outcomes: &mut [RowOutcome],
 ) -> Result<(), Error> {
-    let named = select(outcomes, |plan| {
-        Some(plan.record.filter(|_| plan.names)?.id)
+    let named = select_lines(outcomes, |plan| {
+        Some(plan.record.filter(|_| plan.assigns_sku)?.id)
     });
     let (_, named) = named.unwrap_or_default();
-    let first_stocks = patiently(inventory, || inventory.first_stocks(&named)).await?;
-    while let Some((places, records)) = select(outcomes, |plan| new_record(plan, &first_stocks)) {
-        let error = match patiently(inventory, || inventory.create_many(&records)).await {
+    let first_stocks = with_retries(inventory, || inventory.first_stocks(&named)).await?;
+    while let Some((positions, records)) =
+        select_lines(outcomes, |plan| new_record(plan, &first_stocks))
+    {
+        let error = match with_retries(inventory, || inventory.create_many(&records)).await {
             Ok(created) => {
-                for (place, created) in places.into_iter().zip(created) {
-                    if let Outcome::Changed(plan) = &mut outcomes[place] {
+                for (position, created) in positions.into_iter().zip(created) {
+                    if let RowOutcome::Changed(plan) = &mut outcomes[position] {
                         plan.key = Some(created.record.key);
                     }
                 }
@@ -109,9 +122,9 @@ async fn create_all(
             Err(error) => error,
         };
         let index = error.line().filter(|_| error.code() == Code::AlreadyExists);
-        let place = index.and_then(|line| places.get(line - 1));
-        let place = *place.ok_or_else(|| error.clone())?;
-        reject(&mut outcomes[place], columns, &error);
+        let position = index.and_then(|line| positions.get(line - 1));
+        let position = *position.ok_or_else(|| error.clone())?;
+        refuse_row(&mut outcomes[position], columns, &error);
     }
     Ok(())
 }
@@ -120,14 +133,15 @@ async fn create_all(
 async fn reset_all(
     inventory: &Inventory,
     file: &StockFile,
-    outcomes: &mut [Outcome],
+    outcomes: &mut [RowOutcome],
     reason: &Reason,
 ) -> Result<Vec<Problem>, Error> {
     let may_be_short = file.options.below_committed == BelowCommitted::Zero;
     let mut shortages = Vec::new();
-    while let Some((places, changes)) = select(outcomes, |plan| reset(plan, reason)) {
+    while let Some((positions, changes)) = select_lines(outcomes, |plan| reset_change(plan, reason))
+    {
         let request = Request::batch(changes);
-        let error = match patiently(inventory, || inventory.apply(request.clone())).await {
+        let error = match with_retries(inventory, || inventory.apply(request.clone())).await {
             Ok(_) => break,
             Err(error) if is_temporary(inventory, &error) => return Err(error),
             Err(error) => error,
@@ -135,28 +149,28 @@ async fn reset_all(
         let is_rejected = |change: &Change| Some(change.key) == error.key();
         let index = request.changes.iter().position(is_rejected);
         let index = index.ok_or_else(|| error.clone())?;
-        match &mut outcomes[places[index]] {
-            Outcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
-                plan.is_short = true;
+        match &mut outcomes[positions[index]] {
+            RowOutcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
+                plan.has_shortage = true;
                 shortages.extend(warnings::shortage(plan, file.columns()));
             }
-            outcome => reject(outcome, file.columns(), &error),
+            outcome => refuse_row(outcome, file.columns(), &error),
         }
     }
     Ok(shortages)
 }
 
-async fn empty_short_records(
+async fn resolve_shortages(
     inventory: &Inventory,
     columns: &Columns,
-    outcomes: &mut [Outcome],
+    outcomes: &mut [RowOutcome],
     reason: &Reason,
 ) -> Result<(), Error> {
-    let short_key = |plan: &Plan| Some(plan.record.filter(|_| plan.is_short)?.key);
-    while let Some((places, keys)) = select(outcomes, short_key) {
-        let plans = outcomes.iter().filter_map(Outcome::plan);
+    let short_key = |plan: &Plan| Some(plan.record.filter(|_| plan.has_shortage)?.key);
+    while let Some((positions, keys)) = select_lines(outcomes, short_key) {
+        let plans = outcomes.iter().filter_map(RowOutcome::plan);
         let counts = plans.filter_map(|plan| Some((short_key(plan)?, plan.row.quantity?)));
-        let counts = Counts::from_iter(counts);
+        let counts = CountedQuantities::from_iter(counts);
         let error = match remove_all(inventory, &keys, &counts, reason).await {
             Ok(()) => break,
             Err(error) if is_temporary(inventory, &error) => return Err(error),
@@ -164,14 +178,14 @@ async fn empty_short_records(
         };
         let index = keys.iter().position(|key| Some(*key) == error.key());
         let index = index.ok_or_else(|| error.clone())?;
-        reject(&mut outcomes[places[index]], columns, &error);
+        refuse_row(&mut outcomes[positions[index]], columns, &error);
     }
     Ok(())
 }
 
-fn absent_keys(outcomes: &[Outcome]) -> Vec<StockKey> {
-    let key_of = |outcome: &Outcome| match outcome {
-        Outcome::Removed(removal) => Some(removal.key),
+fn absent_keys(outcomes: &[RowOutcome]) -> Vec<StockKey> {
+    let key_of = |outcome: &RowOutcome| match outcome {
+        RowOutcome::Removed(removal) => Some(removal.key),
         _ => None,
     };
     outcomes.iter().filter_map(key_of).collect()
@@ -180,13 +194,13 @@ fn absent_keys(outcomes: &[Outcome]) -> Vec<StockKey> {
 async fn remove_all(
     inventory: &Inventory,
     keys: &[StockKey],
-    counts: &Counts,
+    counts: &CountedQuantities,
     reason: &Reason,
 ) -> Result<(), Error> {
-    for _ in 1..REMOVAL_ATTEMPTS {
+    for _ in 1..MAX_REMOVAL_ATTEMPTS {
         match remove_available(inventory, keys, counts, reason).await {
             Err(error) if error.code() == Code::InsufficientStock => {}
-            outcome => return outcome,
+            result => return result,
         }
     }
     remove_available(inventory, keys, counts, reason).await
@@ -199,11 +213,11 @@ async fn remove_all(
 async fn remove_available(
     inventory: &Inventory,
     keys: &[StockKey],
-    counts: &Counts,
+    counts: &CountedQuantities,
     reason: &Reason,
 ) -> Result<(), Error> {
     let mut changes = Vec::new();
-    for removal in patiently(inventory, || absent::removals(inventory, keys)).await? {
+    for removal in with_retries(inventory, || absent::plan_removals(inventory, keys)).await? {
         let count = counts.get(&removal.key).map_or(0, |count| count.get());
         let units = removal.units.min(removal.stock.saturating_sub(count));
         if units > 0 {
@@ -213,20 +227,21 @@ async fn remove_available(
     }
     if !changes.is_empty() {
         let request = Request::batch(changes);
-        let removed = patiently(inventory, || inventory.apply(request.clone())).await;
+        let removed = with_retries(inventory, || inventory.apply(request.clone())).await;
         removed.map_err(Error::without_line)?;
     }
     Ok(())
 }
 
 /// The lines of a request, and the place of each among the outcomes. `None` if there are none.
-fn select<T>(
-    outcomes: &[Outcome],
+fn select_lines<T>(
+    outcomes: &[RowOutcome],
     line_of: impl Fn(&Plan) -> Option<T>,
 ) -> Option<(Vec<usize>, Vec<T>)> {
-    let selected = |(place, outcome): (usize, &Outcome)| Some((place, line_of(outcome.plan()?)?));
-    let (places, lines): (Vec<_>, _) = outcomes.iter().enumerate().filter_map(selected).unzip();
-    (!places.is_empty()).then_some((places, lines))
+    let selected =
+        |(position, outcome): (usize, &RowOutcome)| Some((position, line_of(outcome.plan()?)?));
+    let (positions, lines): (Vec<_>, _) = outcomes.iter().enumerate().filter_map(selected).unzip();
+    (!positions.is_empty()).then_some((positions, lines))
 }
 
 /// Retrying the creation of a record only gives it the SKU. The retry has the first stock, because
@@ -237,7 +252,7 @@ fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord
         .and_then(|record| first_stocks.get(&record.id).copied());
     // A delivery creates its records empty, because only an addition has a request id.
     let stock = plan.adds.map_or(plan.stock.get(), |_| 0);
-    (plan.creates() || plan.names).then(|| NewRecord {
+    (plan.creates() || plan.assigns_sku).then(|| NewRecord {
         sku: plan.row.name.sku.as_ref().map(ToString::to_string),
         variant_id: plan.row.name.variant_id.map(Id::get),
         warehouse_id: plan.row.name.warehouse_id.get(),
@@ -246,40 +261,40 @@ fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord
     })
 }
 
-fn reset(plan: &Plan, reason: &Reason) -> Option<Change> {
-    let record = plan.resets().filter(|_| !plan.is_short)?;
+fn reset_change(plan: &Plan, reason: &Reason) -> Option<Change> {
+    let record = plan.resets().filter(|_| !plan.has_shortage)?;
     let mut change = Change::new(record.key, Operation::Reset, plan.stock);
     change.expected_stock = plan.row.expected.map(Quantity::get);
     Some(change.reason(reason.clone()))
 }
 
-fn reject(outcome: &mut Outcome, columns: &Columns, error: &Error) {
+fn refuse_row(outcome: &mut RowOutcome, columns: &Columns, error: &Error) {
     let Some(Plan { row, .. }) = outcome.plan() else {
         return;
     };
-    *outcome = Outcome::Refused(match error.kind() {
+    *outcome = RowOutcome::Refused(match error.kind() {
         ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused {
             reason:
                 Refusal::Levels(LevelsError::BelowCommitted {
                     locked, reserved, ..
                 }),
             ..
-        })) => below_committed(row, columns, *locked, *reserved),
+        })) => below_committed_problem(row, columns, *locked, *reserved),
         kind => row.problem(columns, Role::Quantity, format!("{}: {kind}", row.name)),
     });
 }
 
 /// Retries a call that may succeed later. Each kind of request is applied only once.
-async fn patiently<T, F>(inventory: &Inventory, call: impl Fn() -> F) -> Result<T, Error>
+async fn with_retries<T, F>(inventory: &Inventory, call: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
-    for _ in 1..ATTEMPTS {
+    for _ in 1..MAX_ATTEMPTS {
         match call().await {
             Err(error) if is_temporary(inventory, &error) => {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
-            outcome => return outcome,
+            result => return result,
         }
     }
     call().await
@@ -287,6 +302,6 @@ where
 
 /// A resident record stays out of reach for an import that lacks the settings of its instances.
 fn is_temporary(inventory: &Inventory, error: &Error) -> bool {
-    let is_out_of_reach = error.key().is_some() && inventory.instance().resident().is_none();
-    error.code().status() == 503 && !is_out_of_reach
+    let is_unreachable = error.key().is_some() && inventory.instance().resident().is_none();
+    error.code().status() == 503 && !is_unreachable
 }

@@ -4,16 +4,16 @@
 use super::columns::{Columns, Role};
 use super::options::Options;
 use super::quantity_words::leading_units;
-use crate::files::error::shown;
+use crate::files::error::quoted;
 
 /// The search for such a column. One that has only text, such as dates or `yes`, does not count. An
 /// empty one does, because it can mean that nothing has arrived.
 pub(super) struct ArrivalSearch<'a> {
     columns: &'a Columns,
-    candidates: Vec<Candidate>,
+    candidates: Vec<ArrivalCandidate>,
 }
 
-struct Candidate {
+struct ArrivalCandidate {
     position: usize,
     has_number: bool,
     has_text: bool,
@@ -21,9 +21,9 @@ struct Candidate {
 
 impl<'a> ArrivalSearch<'a> {
     pub(super) fn new(columns: &'a Columns, options: &Options) -> Self {
-        let positions = columns.arrivals().into_iter();
-        let positions = positions.filter(|_| options.guesses_delivered_units());
-        let candidate = |position| Candidate {
+        let positions = columns.arrival_columns().into_iter();
+        let positions = positions.filter(|_| options.guesses_delivery_column());
+        let candidate = |position| ArrivalCandidate {
             position,
             has_number: false,
             has_text: false,
@@ -43,19 +43,19 @@ impl<'a> ArrivalSearch<'a> {
     }
 
     /// Why the file is ambiguous, if it is.
-    pub(super) fn into_cause(self) -> Option<String> {
+    pub(super) fn into_ambiguity(self) -> Option<String> {
         let mut candidates = self.candidates.iter();
         let position = candidates
-            .find(|it| it.has_number || !it.has_text)?
+            .find(|candidate| candidate.has_number || !candidate.has_text)?
             .position;
         let headers = self.columns.headers();
         let guessed = self.columns.position(Role::Quantity)?;
-        let quantity = shown(&headers[guessed]);
+        let quantity = quoted(&headers[guessed]);
         Some(format!(
             "{quantity} would be added to the stock, but {} may show the delivered units: {}. If \
              {quantity} shows the delivered units, rather than a stock level or the ordered \
              quantity, use {}",
-            shown(&headers[position]),
+            quoted(&headers[position]),
             self.columns.advice_for_arrival(position),
             self.columns.flag_or_placeholder(Role::Quantity, guessed)
         ))

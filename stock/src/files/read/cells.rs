@@ -8,59 +8,59 @@ use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use super::columns::{Columns, Role};
-use super::escape::sku_of;
+use super::escape::unescape_sku;
 use super::file::StockFile;
-use super::number::{NumberError, has_plus, may_be_rounded, whole_number};
+use super::number::{NumberError, has_plus, may_be_rounded, parse_whole_number};
 use super::options::Negative;
-use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of, means_some_units};
-use super::rows::{Entry, Name, Row, Share};
+use super::quantity_words::{NO_QUANTITY_WORDS, SOLD_OUT_WORDS, is_one_of, means_some_units};
+use super::rows::{ColumnUnits, RecordName, Row, RowEntry};
 use super::sku_lists;
-use super::sums::{self, Sum};
-use super::table::{Doubt, TextRow};
+use super::sums::{self, RunningTotal};
+use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::files::error::Problem;
 
-const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id";
+const MISSING_SKU_ERROR: &str = "the row has a quantity, but no SKU or variant_id";
 
-const UNTRACKED: &str = "the other system does not track this item, but a quantity of 0 means \
+const UNTRACKED_ITEM_WARNING: &str = "the other system does not track this item, but a quantity of 0 means \
     sold out here; if the item is for sale, enter its quantity";
 
-const NEGATIVE: &str = "a negative number; --negative zero reads it as 0";
+const NEGATIVE_QUANTITY_ERROR: &str = "a negative number; --negative zero reads it as 0";
 
-const SETS_COUNT: &str = "the import sets the stock to this number rather than adding it; to book \
+const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather than adding it; to book \
     a delivery, use --add ID";
 
-const NO_DELIVERY: &str = "no quantity; enter how many units have arrived, or 0";
+const MISSING_QUANTITY_ERROR: &str = "no quantity; enter how many units have arrived, or 0";
 
-const SHORTFALL: &str = "this column is not read. If the row's quantity includes these units, \
+const SHORTFALL_WARNING: &str = "this column is not read. If the row's quantity includes these units, \
     they will go on sale, so subtract them, or name another column with --column quantity=HEADER";
 
-const KEEPS_STOCK: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
+const EMPTY_CELL_HINT: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
 
-const ROUNDED: &str = "the number's last digits are missing, and are read as zeros; if a \
+const ROUNDED_NUMBER_WARNING: &str = "the number's last digits are missing, and are read as zeros; if a \
     spreadsheet has rounded it, format the column as plain numbers";
 
 /// The text of one row.
-pub(super) struct Cells<'a> {
+pub(super) struct RowCells<'a> {
     file: &'a StockFile,
     columns: &'a Columns,
     line: u64,
     cells: Vec<&'a str>,
-    doubt: Option<Doubt>,
+    quote_issue: Option<QuoteIssue>,
     /// The quantities of the rows above.
-    above: Sum,
+    total_above: RunningTotal,
 }
 
-impl<'a> Cells<'a> {
-    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, above: Sum) -> Self {
+impl<'a> RowCells<'a> {
+    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, total_above: RunningTotal) -> Self {
         Self {
             file,
             columns: file.columns(),
             line: row.line,
             cells: row.cells(),
-            doubt: row.doubt,
-            above,
+            quote_issue: row.quote_issue,
+            total_above,
         }
     }
 
@@ -68,21 +68,21 @@ impl<'a> Cells<'a> {
         self.cells == self.columns.headers()
     }
 
-    pub(super) fn entry(&self) -> Entry<Row> {
-        let mut content = self.check_shape().and_then(|()| self.row());
-        if content.is_err() && self.is_row_of_sums() {
-            content = Err(self.problem_of_row(sums::CAUSE));
+    pub(super) fn entry(&self) -> RowEntry<Row> {
+        let mut content = self.check_shape().and_then(|()| self.parse_row());
+        if content.is_err() && self.is_totals_row() {
+            content = Err(self.row_problem(sums::TOTALS_ROW_ERROR));
         }
-        let mut warnings = Vec::from_iter(self.doubtful_shape().filter(|_| content.is_ok()));
+        let mut warnings = Vec::from_iter(self.shape_warning().filter(|_| content.is_ok()));
         let name = if let Ok(Some(row)) = &content {
-            warnings.extend(self.doubtful_values(row));
+            warnings.extend(self.value_warnings(row));
             Some(row.name.clone())
         } else {
             self.check_shape().and_then(|()| self.name()).ok()
         };
         let is_unattributed = content.is_err() && name.is_none() && self.is_delivery();
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
-        Entry {
+        RowEntry {
             line: self.line,
             content,
             name,
@@ -91,7 +91,7 @@ impl<'a> Cells<'a> {
             } else {
                 Vec::new()
             },
-            text: hasher.hash_one(&self.cells),
+            cells_hash: hasher.hash_one(&self.cells),
             warnings,
         }
     }
@@ -104,32 +104,32 @@ impl<'a> Cells<'a> {
     /// The warehouse, if it is a name without a number.
     pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
         let text = self.text(self.position(Role::Warehouse));
-        let is_one = self.check_shape().is_ok() && self.is_unnumbered(text);
-        is_one.then_some(text)
+        let is_unnumbered = self.check_shape().is_ok() && self.is_unnumbered(text);
+        is_unnumbered.then_some(text)
     }
 
     /// Whether a row without a readable name may be meant for a record.
     pub(super) fn may_name_a_record(&self) -> bool {
-        (self.check_shape().is_err() || self.has_name()) && !self.is_row_of_sums()
+        (self.check_shape().is_err() || self.has_name()) && !self.is_totals_row()
     }
 
     /// The variants that a row without a readable name may be meant for. If its cells are in wrong
     /// columns, or contain further rows, any part of it may be a name.
-    fn guessed_names(&self) -> Vec<Name> {
+    fn guessed_names(&self) -> Vec<RecordName> {
         if !self.may_name_a_record() {
             return Vec::new();
         }
         let mut texts =
-            Vec::from([Role::Sku, Role::VariantId].map(|it| self.text(self.position(it))));
+            Vec::from([Role::Sku, Role::VariantId].map(|role| self.text(self.position(role))));
         if self.check_shape().is_err() {
             let separators = [self.file.header.delimiter, '\n', '"'];
             let parts = self.cells.iter().flat_map(|cell| cell.split(separators));
             texts.extend(parts.map(str::trim).chain(self.cells.iter().copied()));
         }
         let has_ids = self.position(Role::VariantId).is_some();
-        let name = |text: &str| Name {
-            sku: sku_of(text).ok().and_then(|text| Sku::new(text).ok()),
-            variant_id: whole_number(text, None)
+        let name = |text: &str| RecordName {
+            sku: unescape_sku(text).ok().and_then(|text| Sku::new(text).ok()),
+            variant_id: parse_whole_number(text, None)
                 .ok()
                 .and_then(|number| Id::new(number).ok())
                 .filter(|_| has_ids),
@@ -142,10 +142,10 @@ impl<'a> Cells<'a> {
         self.file.options.add.is_some()
     }
 
-    fn row(&self) -> Result<Option<Row>, Problem> {
+    fn parse_row(&self) -> Result<Option<Row>, Problem> {
         let quantity = self.units(self.position(Role::Quantity));
         if quantity == Ok(None) && self.is_delivery() && self.has_name() {
-            return Err(self.problem(self.position(Role::Quantity), NO_DELIVERY));
+            return Err(self.problem(self.position(Role::Quantity), MISSING_QUANTITY_ERROR));
         }
         let expected = self.units(self.position(Role::Expected));
         if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
@@ -157,22 +157,24 @@ impl<'a> Cells<'a> {
             product_id: self.id(Role::ProductId)?,
             quantity: quantity?,
             expected: expected?,
-            committed: self.committed_share()?,
+            committed: self.committed_units()?,
             // Treat an unreadable number of unavailable (damaged or held back) units as absent.
             // That number is used only for a warning, so it must not make the row invalid.
-            unavailable: self.share(self.columns.unavailable()).unwrap_or(None),
+            unavailable: self
+                .first_nonzero_column(self.columns.unavailable())
+                .unwrap_or(None),
         }))
     }
 
-    fn name(&self) -> Result<Name, Problem> {
+    fn name(&self) -> Result<RecordName, Problem> {
         let sku = self.sku()?;
         let variant_id = self.id(Role::VariantId)?;
         if sku.is_none() && variant_id.is_none() {
             let position = self.position(Role::Sku).or(self.position(Role::VariantId));
             let advice = &self.file.naming_advice;
-            return Err(self.problem(position, format_args!("{NO_NAME}; {advice}")));
+            return Err(self.problem(position, format_args!("{MISSING_SKU_ERROR}; {advice}")));
         }
-        Ok(Name {
+        Ok(RecordName {
             sku,
             variant_id,
             warehouse_id: self.warehouse()?,
@@ -189,55 +191,55 @@ impl<'a> Cells<'a> {
         self.file.options.regroup && has_product && self.has_name()
     }
 
-    fn is_row_of_sums(&self) -> bool {
-        let is_labelled = |role| sums::is_label(self.text(self.position(role)));
+    fn is_totals_row(&self) -> bool {
+        let is_labelled = |role| sums::is_totals_label(self.text(self.position(role)));
         if is_labelled(Role::Sku) || is_labelled(Role::VariantId) {
             return true;
         }
         if self.has_name() && self.check_shape().is_ok() {
             return false;
         }
-        sums::is_unnamed_row(&self.cells, self.readable_quantity(), self.above)
+        sums::is_unnamed_totals_row(&self.cells, self.readable_quantity(), self.total_above)
     }
 
     /// Warnings about a valid row.
-    fn doubtful_values(&self, row: &Row) -> Vec<Problem> {
+    fn value_warnings(&self, row: &Row) -> Vec<Problem> {
         let mut warnings = Vec::new();
         if let (Some(sku), None) = (&row.name.sku, row.name.variant_id) {
             let position = self.position(Role::Sku);
-            if sku_lists::is_list(sku.as_str()) {
-                warnings.push(self.problem(position, sku_lists::CAUSE));
+            if sku_lists::is_sku_list(sku.as_str()) {
+                warnings.push(self.problem(position, sku_lists::SKU_LIST_ERROR));
             }
-            if sums::has_word(sku.as_str()) && self.above.equals(row.quantity) {
-                warnings.push(self.problem(position, sums::WARNING));
+            if sums::has_total_word(sku.as_str()) && self.total_above.equals(row.quantity) {
+                warnings.push(self.problem(position, sums::TOTALS_ROW_WARNING));
             }
         }
         if let Some((position, no)) = self.columns.tracker
             && row.quantity.or(row.expected).map(Quantity::get) == Some(0)
             && self.text(Some(position)).eq_ignore_ascii_case(no)
         {
-            warnings.push(self.problem(Some(position), UNTRACKED));
+            warnings.push(self.problem(Some(position), UNTRACKED_ITEM_WARNING));
         }
         let quantity = self.position(Role::Quantity);
         if has_plus(self.text(quantity)) && !self.is_delivery() {
-            warnings.push(self.problem(quantity, SETS_COUNT));
+            warnings.push(self.problem(quantity, PLUS_SIGN_WARNING));
         }
         let positions = [Role::Quantity, Role::Expected].map(|role| self.position(role));
         let rounded = positions.into_iter();
         let rounded = rounded.filter(|position| may_be_rounded(self.text(*position)));
-        warnings.extend(rounded.map(|position| self.problem(position, ROUNDED)));
+        warnings.extend(rounded.map(|position| self.problem(position, ROUNDED_NUMBER_WARNING)));
         if row.quantity.is_some_and(|quantity| quantity.get() > 0) {
-            warnings.extend(self.shortfalls());
+            warnings.extend(self.shortfall_warnings());
         }
         warnings
     }
 
     /// Warnings about the missing or damaged units of a delivery's row.
-    fn shortfalls(&self) -> impl Iterator<Item = Problem> {
+    fn shortfall_warnings(&self) -> impl Iterator<Item = Problem> {
         let positions = self.columns.shortfalls.iter().map(|at| Some(*at));
         positions
             .filter(|position| means_some_units(self.text(*position)))
-            .map(|position| self.problem(position, SHORTFALL))
+            .map(|position| self.problem(position, SHORTFALL_WARNING))
     }
 
     fn warehouse(&self) -> Result<Id, Problem> {
@@ -260,18 +262,20 @@ impl<'a> Cells<'a> {
     }
 
     fn is_unnumbered(&self, warehouse: &str) -> bool {
-        let number = whole_number(warehouse, None);
+        let number = parse_whole_number(warehouse, None);
         let is_name = matches!(number, Err(NumberError::Text | NumberError::Fraction));
         is_name && !warehouse.is_empty() && self.file.options.warehouse_named(warehouse).is_none()
     }
 
     fn sku(&self) -> Result<Option<Sku>, Problem> {
         let position = self.position(Role::Sku);
-        match sku_of(self.text(position)).map_err(|cause| self.problem(position, cause))? {
+        match unescape_sku(self.text(position)).map_err(|cause| self.problem(position, cause))? {
             "" => Ok(None),
             text => match Sku::new(text) {
                 Ok(sku) => Ok(Some(sku)),
-                Err(_) if sku_lists::is_list(text) => Err(self.problem(position, sku_lists::CAUSE)),
+                Err(_) if sku_lists::is_sku_list(text) => {
+                    Err(self.problem(position, sku_lists::SKU_LIST_ERROR))
+                }
                 Err(error) => Err(self.problem(position, error.cause())),
             },
         }
@@ -283,8 +287,9 @@ impl<'a> Cells<'a> {
         if text.is_empty() {
             return Ok(None);
         }
-        let invalid =
-            |cause: &dyn Display| self.problem(position, self.columns.about_ids(role, cause));
+        let invalid = |cause: &dyn Display| {
+            self.problem(position, self.columns.with_supplier_id_advice(role, cause))
+        };
         if may_be_rounded(text) {
             return Err(invalid(&NumberError::Rounded));
         }
@@ -297,16 +302,16 @@ impl<'a> Cells<'a> {
         let text = self.text(position);
         let number = match self.number(position) {
             Ok(number) => number,
-            Err(_) if is_one_of(text, &NO_QUANTITY) => return Ok(None),
-            Err(_) if is_one_of(text, &SOLD_OUT) => 0,
+            Err(_) if is_one_of(text, &NO_QUANTITY_WORDS) => return Ok(None),
+            Err(_) if is_one_of(text, &SOLD_OUT_WORDS) => 0,
             Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
             Err(NumberError::Negative) if !self.is_delivery() => {
-                return Err(self.problem(position, NEGATIVE));
+                return Err(self.problem(position, NEGATIVE_QUANTITY_ERROR));
             }
             Err(error @ NumberError::Text)
                 if !self.is_delivery() && position == self.position(Role::Quantity) =>
             {
-                return Err(self.problem(position, format_args!("{error}; {KEEPS_STOCK}")));
+                return Err(self.problem(position, format_args!("{error}; {EMPTY_CELL_HINT}")));
             }
             Err(error) => return Err(self.problem(position, error)),
         };
@@ -315,9 +320,9 @@ impl<'a> Cells<'a> {
     }
 
     /// The units of open orders that the quantity includes.
-    fn committed_share(&self) -> Result<Option<Share>, Problem> {
-        let share = self.share(self.columns.committed())?;
-        Ok(share.filter(|_| !self.has_subtracted_orders()))
+    fn committed_units(&self) -> Result<Option<ColumnUnits>, Problem> {
+        let units = self.first_nonzero_column(self.columns.committed())?;
+        Ok(units.filter(|_| !self.has_subtracted_orders()))
     }
 
     /// Whether the row's own figures show that its quantity leaves out open orders: 10 on hand, 2
@@ -333,10 +338,10 @@ impl<'a> Cells<'a> {
     }
 
     /// The first of these columns that has any units.
-    fn share(&self, positions: &[usize]) -> Result<Option<Share>, Problem> {
+    fn first_nonzero_column(&self, positions: &[usize]) -> Result<Option<ColumnUnits>, Problem> {
         for &position in positions {
             if let Some(units @ 1..) = self.units(Some(position))?.map(Quantity::get) {
-                return Ok(Some(Share { position, units }));
+                return Ok(Some(ColumnUnits { position, units }));
             }
         }
         Ok(None)
@@ -344,7 +349,7 @@ impl<'a> Cells<'a> {
 
     fn number(&self, position: Option<usize>) -> Result<u64, NumberError> {
         let decimal = position.and_then(|position| self.file.decimal(position));
-        whole_number(self.text(position), decimal)
+        parse_whole_number(self.text(position), decimal)
     }
 
     fn position(&self, role: Role) -> Option<usize> {
@@ -361,7 +366,7 @@ impl<'a> Cells<'a> {
             .problem(self.line, position, self.text(position), cause)
     }
 
-    fn problem_of_row(&self, cause: impl Display) -> Problem {
+    fn row_problem(&self, cause: impl Display) -> Problem {
         let text = self.cells.join(&self.file.header.delimiter.to_string());
         self.columns.problem(self.line, None, text, cause)
     }

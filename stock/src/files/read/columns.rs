@@ -8,22 +8,23 @@ mod unread;
 use std::fmt;
 
 use self::headers::{
-    AVAILABLE, COMMITTED, COUNTS, EXPECTED, FALLBACK_LEVELS, FALLBACK_SKUS, LEVELS, OF_EXPORT,
-    ONLY_OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
+    AVAILABLE_HEADERS, COMMITTED_HEADERS, COUNT_HEADERS, EXPECTED_HEADERS, EXPORT_HEADERS,
+    EXPORT_ONLY_HEADERS, FALLBACK_LEVEL_HEADERS, FALLBACK_SKU_HEADERS, LEVEL_HEADERS, SKU_HEADERS,
+    UNAVAILABLE_HEADERS, WAREHOUSE_HEADERS, is_added_on_demand, simplified,
 };
 pub(crate) use self::named::NamedColumn;
 use super::quantity_words::is_number;
-use crate::files::error::{Problem, shown};
+use crate::files::error::{Problem, quoted};
 
 /// How many headers a message lists.
-const LISTED: usize = 60;
+const MAX_LISTED_HEADERS: usize = 60;
 
 /// The name in `--column` for a quantity that leaves out the units of open orders.
-const AVAILABLE_UNITS: &str = "available";
+const AVAILABLE_COLUMN_NAME: &str = "available";
 
 /// What the rows of a file are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Work {
+pub(super) enum ImportMode {
     /// Their quantities replace the stock.
     Count,
     /// Likewise, but a column of products can take the place of the quantities.
@@ -67,7 +68,7 @@ impl Role {
 
 /// Why a row is no usable header.
 #[derive(Debug)]
-pub(super) struct Mismatch {
+pub(super) struct HeaderMismatch {
     /// How many of its cells are known headers.
     pub(super) known: usize,
     pub(super) cells: usize,
@@ -81,7 +82,7 @@ pub(super) struct Mismatch {
 /// The headers of a file, and the position of each role.
 #[derive(Debug)]
 pub(crate) struct Columns {
-    work: Work,
+    mode: ImportMode,
     headers: Vec<String>,
     simplified: Vec<String>,
     positions: [Option<usize>; Role::ALL.len()],
@@ -95,15 +96,19 @@ pub(crate) struct Columns {
     /// The column that says whether the other system counts an article, and its word for "no".
     pub(super) tracker: Option<(usize, &'static str)>,
     /// The columns that may have warehouses, if none is read and the user has not said so.
-    pub(super) unread_places: Vec<usize>,
+    pub(super) unread_locations: Vec<usize>,
     /// The columns of a delivery that count missing or damaged units.
     pub(super) shortfalls: Vec<usize>,
 }
 
 impl Columns {
-    pub(super) fn new(cells: &[&str], named: &[NamedColumn], work: Work) -> Result<Self, Mismatch> {
+    pub(super) fn new(
+        cells: &[&str],
+        named: &[NamedColumn],
+        mode: ImportMode,
+    ) -> Result<Self, HeaderMismatch> {
         let mut columns = Self {
-            work,
+            mode,
             headers: cells.iter().map(|cell| (*cell).to_owned()).collect(),
             simplified: cells.iter().map(|cell| simplified(cell)).collect(),
             positions: Default::default(),
@@ -112,29 +117,29 @@ impl Columns {
             unavailable: Vec::new(),
             on_hand: None,
             tracker: None,
-            unread_places: Vec::new(),
+            unread_locations: Vec::new(),
             shortfalls: Vec::new(),
         };
-        columns.committed = columns.with_header(COMMITTED);
-        if let Err(cause) = columns.assign(named) {
-            return Err(columns.mismatch(named, cause));
+        columns.committed = columns.unassigned_with_header(COMMITTED_HEADERS);
+        if let Err(cause) = columns.assign_roles(named) {
+            return Err(columns.into_mismatch(named, cause));
         }
         let is_named = named.iter().any(|named| named.role == Role::Warehouse);
         if !is_named && columns.position(Role::Warehouse).is_none() {
-            columns.unread_places = columns.find_places();
+            columns.unread_locations = columns.find_location_columns();
         }
-        if work == Work::Delivery {
+        if mode == ImportMode::Delivery {
             columns.committed.clear();
-            columns.shortfalls = columns.find_shortfalls();
+            columns.shortfalls = columns.find_shortfall_columns();
             return Ok(columns);
         }
         if columns.reads_available_units() {
             columns.committed.clear();
         } else {
-            columns.unavailable = columns.with_header(UNAVAILABLE);
+            columns.unavailable = columns.unassigned_with_header(UNAVAILABLE_HEADERS);
         }
-        columns.on_hand = columns.find_on_hand();
-        columns.tracker = columns.find_tracker();
+        columns.on_hand = columns.find_on_hand_column();
+        columns.tracker = columns.find_tracker_column();
         Ok(columns)
     }
 
@@ -165,7 +170,9 @@ impl Columns {
 
     /// How many cells a row needs, up to the last one that is read.
     pub(super) fn needed_cells(&self) -> usize {
-        let needed = self.read_positions().filter(|at| !self.is_count(*at));
+        let needed = self
+            .read_positions()
+            .filter(|at| !self.is_count_column(*at));
         needed.max().map_or(0, |last| last + 1)
     }
 
@@ -178,30 +185,31 @@ impl Columns {
     pub(super) fn is_complete(&self, cells: usize) -> bool {
         let may_lack = |position: usize| {
             let header = &self.headers[position];
-            header.is_empty() || self.is_count(position) || is_added_on_demand(header)
+            header.is_empty() || self.is_count_column(position) || is_added_on_demand(header)
         };
         self.can_read(cells) && (cells..self.headers.len()).all(may_lack)
     }
 
     /// Whether the file is a stock take, whose rows are meant for records that exist.
-    pub(crate) fn is_stock_take(&self) -> bool {
-        self.position(Role::Expected).is_some() || self.quantity_is_one_of(COUNTS)
+    pub(crate) fn is_stock_count(&self) -> bool {
+        self.position(Role::Expected).is_some() || self.quantity_is_one_of(COUNT_HEADERS)
     }
 
     /// Whether the file comes from `stock export`.
     pub(crate) fn is_export(&self) -> bool {
-        self.has(OF_EXPORT)
+        self.has_any_header(EXPORT_HEADERS)
     }
 
     /// Whether the quantity leaves out the units of open orders.
     pub(crate) fn reads_available_units(&self) -> bool {
-        self.is_named_available || self.quantity_is_one_of(AVAILABLE)
+        self.is_named_available || self.quantity_is_one_of(AVAILABLE_HEADERS)
     }
 
     /// Whether the SKU or the quantity has only a fallback header, such as `Inventory`. A title can
     /// have that word too.
     pub(super) fn may_be_title(&self) -> bool {
-        self.has_header(Role::Sku, FALLBACK_SKUS) || self.quantity_is_one_of(FALLBACK_LEVELS)
+        self.role_has_header(Role::Sku, FALLBACK_SKU_HEADERS)
+            || self.quantity_is_one_of(FALLBACK_LEVEL_HEADERS)
     }
 
     pub(super) fn headers(&self) -> &[String] {
@@ -226,36 +234,36 @@ impl Columns {
     }
 
     /// Editors drop the delimiter before the empty `counted` of an export.
-    fn is_count(&self, position: usize) -> bool {
+    fn is_count_column(&self, position: usize) -> bool {
         self.position(Role::Quantity) == Some(position) && self.position(Role::Expected).is_some()
     }
 
     fn quantity_is_one_of(&self, headers: &[&str]) -> bool {
-        self.has_header(Role::Quantity, headers)
+        self.role_has_header(Role::Quantity, headers)
     }
 
-    fn has_header(&self, role: Role, headers: &[&str]) -> bool {
+    fn role_has_header(&self, role: Role, headers: &[&str]) -> bool {
         let position = self.position(role);
         position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
     }
 
-    fn assign(&mut self, named: &[NamedColumn]) -> Result<(), String> {
+    fn assign_roles(&mut self, named: &[NamedColumn]) -> Result<(), String> {
         let quantities = || named.iter().filter(|named| named.role == Role::Quantity);
         let is_contradicted = |available: &NamedColumn| {
             quantities().any(|other| {
                 !other.is_available && simplified(&other.header) != simplified(&available.header)
             })
         };
-        if quantities().any(|it| it.is_available && is_contradicted(it)) {
+        if quantities().any(|column| column.is_available && is_contradicted(column)) {
             return Err(format!(
-                "--column has different headers for quantity= and {AVAILABLE_UNITS}=; give only one of them"
+                "--column has different headers for quantity= and {AVAILABLE_COLUMN_NAME}=; give only one of them"
             ));
         }
         for NamedColumn { role, header, .. } in named {
             self.positions[*role as usize] = None;
             if !header.is_empty() {
-                let missing = || format!("there is no column {}", shown(header));
-                let position = self.only(*role, &[&simplified(header)])?;
+                let missing = || format!("there is no column {}", quoted(header));
+                let position = self.find_unique(*role, &[&simplified(header)])?;
                 self.positions[*role as usize] = Some(position.ok_or_else(missing)?);
             }
         }
@@ -263,29 +271,29 @@ impl Columns {
             named.is_available && self.quantity_is_one_of(&[&simplified(&named.header)])
         });
         for role in Role::ALL {
-            let is_read = self.work != Work::Delivery || role != Role::Expected;
+            let is_read = self.mode != ImportMode::Delivery || role != Role::Expected;
             if is_read && named.iter().all(|named| named.role != role) {
-                self.positions[role as usize] = self.only(role, self.known_headers(role))?;
+                self.positions[role as usize] = self.find_unique(role, self.known_headers(role))?;
             }
         }
         let has = |role| self.position(role).is_some();
         if !has(Role::Sku) && !has(Role::VariantId) {
             return Err("no column has SKUs: use --column sku=HEADER or variant_id=HEADER".into());
         }
-        let regroups = self.work == Work::Regrouping && has(Role::ProductId);
+        let regroups = self.mode == ImportMode::Regrouping && has(Role::ProductId);
         if !has(Role::Quantity) && !regroups {
             let advice = self.advice_for_quantities();
             return Err(format!("no column has quantities: {advice}"));
         }
         let is_chosen = named.iter().any(|named| named.role == Role::Quantity);
-        let Some(position) = self.renamed_count().filter(|_| !is_chosen) else {
+        let Some(position) = self.renamed_count_column().filter(|_| !is_chosen) else {
             return Ok(());
         };
-        let advice = match self.work {
-            Work::Delivery => self.advice_for_arrival(position),
+        let advice = match self.mode {
+            ImportMode::Delivery => self.advice_for_arrival(position),
             _ => "choose it or `stock` with --column quantity=HEADER".to_owned(),
         };
-        let header = shown(&self.headers[position]);
+        let header = quoted(&self.headers[position]);
         Err(format!(
             "{header} is where an export has `counted`: {advice}"
         ))
@@ -293,65 +301,67 @@ impl Columns {
 
     /// The position of an unknown header in the place of an export's `counted`. To take the
     /// exported `stock` for the quantity would bring back the units that were shipped since.
-    fn renamed_count(&self) -> Option<usize> {
-        let place = 1 + self.with_header(&["reservedstock"]).first()?;
-        let is_unknown = !self.positions.contains(&Some(place)) && !self.committed.contains(&place);
-        let is_export = self.has(&["stock"]) && self.has(&["availablestock"]);
-        let has_header = !self.headers.get(place)?.is_empty();
-        (is_export && is_unknown && has_header && !self.has(COUNTS)).then_some(place)
+    fn renamed_count_column(&self) -> Option<usize> {
+        let position = 1 + self.unassigned_with_header(&["reservedstock"]).first()?;
+        let is_unknown =
+            !self.positions.contains(&Some(position)) && !self.committed.contains(&position);
+        let is_export = self.has_any_header(&["stock"]) && self.has_any_header(&["availablestock"]);
+        let has_header = !self.headers.get(position)?.is_empty();
+        (is_export && is_unknown && has_header && !self.has_any_header(COUNT_HEADERS))
+            .then_some(position)
     }
 
-    fn has(&self, headers: &[&str]) -> bool {
+    fn has_any_header(&self, headers: &[&str]) -> bool {
         let mut simplified = self.simplified.iter();
         simplified.any(|header| headers.contains(&header.as_str()))
     }
 
     fn known_headers(&self, role: Role) -> &'static [&'static str] {
-        let has = |headers: &[&str]| self.has(headers);
+        let has = |headers: &[&str]| self.has_any_header(headers);
         match role {
-            Role::Sku if has(SKUS) || has(&["variantid"]) => SKUS,
-            Role::Sku => FALLBACK_SKUS,
+            Role::Sku if has(SKU_HEADERS) || has(&["variantid"]) => SKU_HEADERS,
+            Role::Sku => FALLBACK_SKU_HEADERS,
             // Ignore the id columns in a product list of Medusa or Shopify, because they hold the
             // ids of that system.
             Role::VariantId | Role::ProductId if has(&["variantsku"]) => &[],
             Role::VariantId => &["variantid"],
             Role::ProductId => &["productid"],
-            Role::Warehouse => WAREHOUSES,
-            Role::Quantity if has(COUNTS) => COUNTS,
-            Role::Quantity if has(LEVELS) => LEVELS,
-            Role::Quantity => FALLBACK_LEVELS,
-            Role::Expected if has(EXPECTED) => EXPECTED,
+            Role::Warehouse => WAREHOUSE_HEADERS,
+            Role::Quantity if has(COUNT_HEADERS) => COUNT_HEADERS,
+            Role::Quantity if has(LEVEL_HEADERS) => LEVEL_HEADERS,
+            Role::Quantity => FALLBACK_LEVEL_HEADERS,
+            Role::Expected if has(EXPECTED_HEADERS) => EXPECTED_HEADERS,
             // `Expected` is the stock that a record should have before the import overwrites it.
             // Use no column for it if the import reads only the available units from another
             // system's file. That system's total also includes units that are not for sale, so it
             // would not match the stock stored here.
-            Role::Expected if self.reads_available_units() && !has(ONLY_OF_EXPORT) => &[],
-            Role::Expected if has(COUNTS) => LEVELS,
+            Role::Expected if self.reads_available_units() && !has(EXPORT_ONLY_HEADERS) => &[],
+            Role::Expected if has(COUNT_HEADERS) => LEVEL_HEADERS,
             // The file was written by `stock export`, so its column `stock` shows each record's
             // stock at the time of the export. If the new quantities come from another column, use
             // `stock` as the value that the record should still have. The import then notices if
             // the stock has changed since the export.
-            Role::Expected if has(OF_EXPORT) => &["stock"],
+            Role::Expected if has(EXPORT_HEADERS) => &["stock"],
             Role::Expected => &["onhandcurrent"],
         }
     }
 
     /// The positions of the columns that have one of these headers, and no role yet.
-    fn with_header(&self, headers: &[&str]) -> Vec<usize> {
+    fn unassigned_with_header(&self, headers: &[&str]) -> Vec<usize> {
         (0..self.headers.len())
             .filter(|position| headers.contains(&self.simplified[*position].as_str()))
             .filter(|position| !self.positions.contains(&Some(*position)))
             .collect()
     }
 
-    fn only(&self, role: Role, headers: &[&str]) -> Result<Option<usize>, String> {
-        match self.with_header(headers)[..] {
+    fn find_unique(&self, role: Role, headers: &[&str]) -> Result<Option<usize>, String> {
+        match self.unassigned_with_header(headers)[..] {
             [] => Ok(None),
             [position] => Ok(Some(position)),
             [first, second, ..] => {
-                let [first, second] = [first, second].map(|at| shown(&self.headers[at]));
+                let [first, second] = [first, second].map(|at| quoted(&self.headers[at]));
                 let name = role.name();
-                let advice = if self.work == Work::Delivery && role == Role::Quantity {
+                let advice = if self.mode == ImportMode::Delivery && role == Role::Quantity {
                     self.advice_for_quantities()
                 } else {
                     format!("rename one, or choose with --column {name}=HEADER")
@@ -363,9 +373,10 @@ impl Columns {
         }
     }
 
-    fn mismatch(mut self, named: &[NamedColumn], cause: String) -> Mismatch {
+    fn into_mismatch(mut self, named: &[NamedColumn], cause: String) -> HeaderMismatch {
         self.positions = Default::default();
-        let known = Role::ALL.map(|role| self.with_header(self.known_headers(role)).len());
+        let known =
+            Role::ALL.map(|role| self.unassigned_with_header(self.known_headers(role)).len());
         let is_there = |named: &&NamedColumn| {
             !named.header.is_empty() && self.simplified.contains(&simplified(&named.header))
         };
@@ -376,11 +387,11 @@ impl Columns {
             .collect();
         let listed: Vec<_> = headers
             .iter()
-            .take(LISTED)
-            .map(|cell| shown(cell))
+            .take(MAX_LISTED_HEADERS)
+            .map(|cell| quoted(cell))
             .collect();
         let known = known.iter().sum::<usize>() + named.iter().filter(is_there).count();
-        Mismatch {
+        HeaderMismatch {
             known,
             cells: headers.len(),
             cause,
@@ -396,10 +407,10 @@ impl fmt::Display for Columns {
         let used = Role::ALL.into_iter().filter_map(|role| {
             let header = &self.headers[self.position(role)?];
             let name = match role {
-                Role::Quantity if self.is_named_available => AVAILABLE_UNITS,
+                Role::Quantity if self.is_named_available => AVAILABLE_COLUMN_NAME,
                 _ => role.name(),
             };
-            Some(format!("{name}={}", shown(header)))
+            Some(format!("{name}={}", quoted(header)))
         });
         f.write_str(&used.collect::<Vec<_>>().join(" "))
     }

@@ -5,44 +5,44 @@
 
 use std::borrow::Cow;
 
-use super::number::{is_digits, is_scientific, text_of_formula};
+use super::number::{formula_text, is_digits, is_scientific};
 use super::sums;
 
 /// Characters without width, which come along when text is copied.
-pub(crate) const INVISIBLE: [char; 6] = [
+pub(crate) const INVISIBLE_CHARS: [char; 6] = [
     '\u{AD}', '\u{200B}', '\u{200E}', '\u{200F}', '\u{2060}', '\u{FEFF}',
 ];
 
 /// First characters that make a cell a formula, and the byte order mark, which readers drop.
-const NOT_TEXT: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\u{FEFF}'];
+const UNSAFE_FIRST_CHARS: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\u{FEFF}'];
 
 /// What spreadsheets write in the place of a failed formula.
-const ERRORS: [&str; 9] = [
+const FORMULA_ERRORS: [&str; 9] = [
     "#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NV", "#BEZUG!", "#WERT!", "#ERROR!",
 ];
 
 /// The cell for a SKU, with the quotes of CSV.
-pub(crate) fn cell_of(sku: &str) -> Cow<'_, str> {
-    let needs_mark = takes_mark(sku) && !is_digits(sku);
-    let mark = if needs_mark { "'" } else { "" };
+pub(crate) fn escape_sku(sku: &str) -> Cow<'_, str> {
+    let needs_escape = is_escapable(sku) && !is_digits(sku);
+    let mark = if needs_escape { "'" } else { "" };
     // Quote a SKU with a semicolon too. A spreadsheet may split the cell there, and run the rest as
     // a formula.
     if sku.contains([',', ';', '"']) {
         return format!("\"{mark}{}\"", sku.replace('"', "\"\"")).into();
     }
-    if needs_mark {
+    if needs_escape {
         return format!("{mark}{sku}").into();
     }
     sku.into()
 }
 
 /// The SKU in a cell. The error says why the cell is probably none.
-pub(super) fn sku_of(cell: &str) -> Result<&str, String> {
-    let marked = cell.strip_prefix('\'').filter(|text| takes_mark(text));
-    if let Some(sku) = marked.or_else(|| text_of_formula(cell)) {
+pub(super) fn unescape_sku(cell: &str) -> Result<&str, String> {
+    let escaped = cell.strip_prefix('\'').filter(|text| is_escapable(text));
+    if let Some(sku) = escaped.or_else(|| formula_text(cell)) {
         return Ok(sku);
     }
-    match damage(cell) {
+    match spreadsheet_artifact(cell) {
         None => Ok(cell),
         Some(cause) => Err(format!(
             "{cause}. If it is a SKU, put an apostrophe before it"
@@ -51,17 +51,17 @@ pub(super) fn sku_of(cell: &str) -> Result<&str, String> {
 }
 
 /// Whether an apostrophe before this text is a mark. Shopify puts one before digits.
-fn takes_mark(text: &str) -> bool {
+fn is_escapable(text: &str) -> bool {
     let text = text.trim_start_matches('\'');
-    text.starts_with(NOT_TEXT) || is_digits(text) || damage(text).is_some()
+    text.starts_with(UNSAFE_FIRST_CHARS) || is_digits(text) || spreadsheet_artifact(text).is_some()
 }
 
-fn damage(text: &str) -> Option<&'static str> {
+fn spreadsheet_artifact(text: &str) -> Option<&'static str> {
     if is_scientific(text) {
         Some("a spreadsheet has rounded this number; format the column as text, and enter it again")
-    } else if ERRORS.contains(&text) {
+    } else if FORMULA_ERRORS.contains(&text) {
         Some("the cell holds a formula error")
-    } else if sums::is_label(text) {
+    } else if sums::is_totals_label(text) {
         Some("the cell looks like the label of a totals row")
     } else {
         None
@@ -86,16 +86,16 @@ mod tests {
             ("1E+5", "'1E+5"),
             ("Total", "'Total"),
         ] {
-            assert_eq!(cell_of(sku), cell);
-            assert_eq!(sku_of(cell), Ok(sku));
+            assert_eq!(escape_sku(sku), cell);
+            assert_eq!(unescape_sku(cell), Ok(sku));
         }
-        assert_eq!(cell_of("a;=1"), "\"a;=1\"");
-        assert_eq!(cell_of("=A(\"b\")"), "\"'=A(\"\"b\"\")\"");
+        assert_eq!(escape_sku("a;=1"), "\"a;=1\"");
+        assert_eq!(escape_sku("=A(\"b\")"), "\"'=A(\"\"b\"\")\"");
     }
 
     #[test]
     fn csv_import_strips_spreadsheet_text_escapes_from_skus() {
-        assert_eq!(sku_of("'007"), Ok("007"));
-        assert_eq!(sku_of("=\"007\""), Ok("007"));
+        assert_eq!(unescape_sku("'007"), Ok("007"));
+        assert_eq!(unescape_sku("=\"007\""), Ok("007"));
     }
 }

@@ -7,12 +7,12 @@ use super::columns::{Columns, NamedColumn, Role};
 use super::header::Header;
 use super::number::{Decimal, proven_decimal};
 use super::options::Options;
-use super::places::{PlaceSearch, UnreadPlaces};
+use super::places::{LocationSearch, UnreadLocations};
 use super::source::Source;
 use super::table::Table;
 use super::unnamed::NameSearch;
 use crate::domain::operation::Id;
-use crate::files::error::{FileError, shown};
+use crate::files::error::{FileError, quoted};
 
 /// A file that is ready to be read.
 #[derive(Debug)]
@@ -28,22 +28,22 @@ pub(crate) struct StockFile {
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
     /// The unread columns with several places. Those that stop a delivery come first.
-    unread_places: Vec<UnreadPlaces>,
+    unread_locations: Vec<UnreadLocations>,
 }
 
 impl StockFile {
     pub(crate) fn new(source: Source, options: &Options) -> Result<Self, FileError> {
-        let of_count = options.column.iter().find_map(NamedColumn::of_count_only);
-        if let Some(name) = of_count.filter(|_| options.add.is_some()) {
-            return Err(FileError::ColumnOfCount(name));
+        let count_only = options.column.iter().find_map(NamedColumn::count_only_name);
+        if let Some(name) = count_only.filter(|_| options.add.is_some()) {
+            return Err(FileError::CountOnlyColumn(name));
         }
         let header = Header::find(&source, options)?;
         let has_names = options.warehouse.iter().any(|named| !named.name.is_empty());
         if has_names && header.columns.position(Role::Warehouse).is_none() {
-            return Err(FileError::NoWarehouses { line: header.line });
+            return Err(FileError::NoWarehouseColumn { line: header.line });
         }
         if options.regroup && header.columns.position(Role::ProductId).is_none() {
-            return Err(FileError::NoProducts { line: header.line });
+            return Err(FileError::NoProductColumn { line: header.line });
         }
         let mut file = Self {
             source,
@@ -52,14 +52,16 @@ impl StockFile {
             decimals: HashMap::new(),
             rows: 0,
             naming_advice: String::new(),
-            unread_places: Vec::new(),
+            unread_locations: Vec::new(),
         };
-        file.measure()?;
-        if let Some(places) = file.unread_places.first()
+        file.scan_rows()?;
+        if let Some(locations) = file.unread_locations.first()
             && options.add.is_some()
-            && file.columns().surely_has_warehouses(places.position)
+            && file.columns().surely_has_warehouses(locations.position)
         {
-            return Err(FileError::UnreadPlaces(places.warning(file.columns())));
+            return Err(FileError::UnreadLocations(
+                locations.warning(file.columns()),
+            ));
         }
         Ok(file)
     }
@@ -82,16 +84,16 @@ impl StockFile {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let columns = self.columns();
         let mut warnings = Vec::from_iter(self.header.warning());
-        for places in &self.unread_places {
-            let mut warning = places.warning(columns);
+        for locations in &self.unread_locations {
+            let mut warning = locations.warning(columns);
             if self.options.add.is_some() {
                 warning += ". If the delivery is already booked, first take its units back with a \
                     `remove` operation and then use a new id, or they will be added twice";
             }
             warnings.push(warning);
         }
-        if self.options.guesses_delivered_units() {
-            warnings.extend(columns.warning_about_level());
+        if self.options.guesses_delivery_column() {
+            warnings.extend(columns.stock_level_warning());
         }
         warnings
     }
@@ -101,12 +103,12 @@ impl StockFile {
     pub(crate) fn advice_for_repeats(&self) -> String {
         let advice = "If these are different items, give each a SKU of its own. If they are one \
             item in several places, use --repeats add to sum the quantities";
-        let Some(&UnreadPlaces { position, .. }) = self.unread_places.first() else {
+        let Some(&UnreadLocations { position, .. }) = self.unread_locations.first() else {
             return advice.to_owned();
         };
         format!(
             "If the column {} has warehouses, read it with {}. {advice}",
-            shown(&self.columns().headers()[position]),
+            quoted(&self.columns().headers()[position]),
             self.columns()
                 .flag_or_placeholder(Role::Warehouse, position)
         )
@@ -114,8 +116,8 @@ impl StockFile {
 
     /// The decimal mark of the column at this position, if it is known.
     pub(super) fn decimal(&self, position: usize) -> Option<Decimal> {
-        let shown = self.decimals.get(&position).copied().flatten();
-        self.options.decimal.or(shown)
+        let proven = self.decimals.get(&position).copied().flatten();
+        self.options.decimal.or(proven)
     }
 
     /// Starts to read below the header. Earlier readers must not be used any more.
@@ -129,11 +131,11 @@ impl StockFile {
 
     /// Counts the rows, and finds the decimal marks, the advice for rows without a SKU, and places
     /// that are not read. Fails for an ambiguous delivery.
-    fn measure(&mut self) -> Result<(), FileError> {
+    fn scan_rows(&mut self) -> Result<(), FileError> {
         let mut table = self.table()?;
         let columns = &self.header.columns;
         let mut names = NameSearch::new(columns);
-        let mut places = PlaceSearch::new(columns);
+        let mut locations = LocationSearch::new(columns);
         let mut arrivals = ArrivalSearch::new(columns, &self.options);
         while let Some(row) = table.next_row(Some(columns))? {
             self.rows += 1;
@@ -142,21 +144,21 @@ impl StockFile {
                 continue;
             }
             names.add(&cells);
-            places.add(&cells);
+            locations.add(&cells);
             arrivals.add(&cells);
             for position in columns.read_positions() {
-                if let Some(shown) = cells.get(position).and_then(|cell| proven_decimal(cell)) {
-                    let decimal = self.decimals.entry(position).or_insert(Some(shown));
-                    decimal.take_if(|decimal| *decimal != shown);
+                if let Some(proven) = cells.get(position).and_then(|cell| proven_decimal(cell)) {
+                    let decimal = self.decimals.entry(position).or_insert(Some(proven));
+                    decimal.take_if(|decimal| *decimal != proven);
                 }
             }
         }
-        if let Some(cause) = arrivals.into_cause() {
+        if let Some(cause) = arrivals.into_ambiguity() {
             let line = self.header.line;
             return Err(FileError::Header { line, cause });
         }
         self.naming_advice = names.into_advice();
-        self.unread_places = places.into_found();
+        self.unread_locations = locations.into_found();
         Ok(())
     }
 }

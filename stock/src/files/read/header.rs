@@ -3,17 +3,17 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::columns::{Columns, Mismatch, Role};
+use super::columns::{Columns, HeaderMismatch, Role};
 use super::options::Options;
 use super::quantity_words::{is_number, may_be_units};
 use super::source::Source;
 use super::table::Table;
-use crate::files::error::{FileError, shown};
+use crate::files::error::{FileError, quoted};
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 
 /// The header is one of the first so many rows. Those above it are titles.
-const MAX_TITLES: usize = 100;
+const MAX_HEADER_SEARCH_ROWS: usize = 100;
 
 /// The first row that names the needed columns.
 #[derive(Debug)]
@@ -45,19 +45,19 @@ impl Header {
                 "line {} is read as the header, but {} is a number. If that line is a row of \
                  data, it will not be imported, so add a header line above it",
                 self.line,
-                shown(header)
+                quoted(header)
             )
         })
     }
 
     /// Searches these lines with each delimiter.
     fn find_in(lines: &Range<u64>, source: &Source, options: &Options) -> Result<Self, FileError> {
-        let mut search = Search::default();
+        let mut search = HeaderSearch::default();
         for delimiter in DELIMITERS {
             match search.scan(lines, source, delimiter, options) {
                 Ok(Some(header)) => return Ok(header),
                 Ok(None) => {}
-                Err(error) => search.damage = Some(error),
+                Err(error) => search.read_error = Some(error),
             }
         }
         Err(search.into_error())
@@ -67,7 +67,7 @@ impl Header {
     fn line_of_first_quantity(&self, source: &Source, options: &Options) -> Result<u64, FileError> {
         let mut table = Table::new(source, self.delimiter, options.quotes)?;
         let position = self.columns.position(Role::Quantity);
-        for _ in 0..MAX_TITLES {
+        for _ in 0..MAX_HEADER_SEARCH_ROWS {
             let Some(row) = table.next_row(None)? else {
                 break;
             };
@@ -82,27 +82,27 @@ impl Header {
 
 /// What the search for the header has met.
 #[derive(Debug, Default)]
-struct Search {
-    closest: Option<Miss>,
-    damage: Option<FileError>,
+struct HeaderSearch {
+    closest: Option<RejectedHeader>,
+    read_error: Option<FileError>,
 }
 
 /// A row that is no usable header.
 #[derive(Debug)]
-struct Miss {
+struct RejectedHeader {
     line: u64,
     delimiter: char,
-    mismatch: Mismatch,
+    mismatch: HeaderMismatch,
 }
 
-impl Miss {
+impl RejectedHeader {
     /// How much it is like a header.
-    fn likeness(&self) -> (usize, usize, Reverse<u64>) {
+    fn header_likeness(&self) -> (usize, usize, Reverse<u64>) {
         (self.mismatch.known, self.mismatch.cells, Reverse(self.line))
     }
 
     fn into_error(self) -> FileError {
-        let Mismatch { cause, listed, .. } = self.mismatch;
+        let HeaderMismatch { cause, listed, .. } = self.mismatch;
         // Do not advise `--column` for a row of data, because that row would not be imported.
         let cause = if self.mismatch.is_data {
             let delimiter = match self.delimiter {
@@ -124,7 +124,7 @@ impl Miss {
     }
 }
 
-impl Search {
+impl HeaderSearch {
     fn scan(
         &mut self,
         lines: &Range<u64>,
@@ -134,14 +134,14 @@ impl Search {
     ) -> Result<Option<Header>, FileError> {
         let mut table = Table::new(source, delimiter, options.quotes)?;
         let mut is_below_headers = false;
-        for _ in 0..MAX_TITLES {
+        for _ in 0..MAX_HEADER_SEARCH_ROWS {
             let Some(row) = table.next_row(None)? else {
                 break;
             };
             if !lines.contains(&row.line) {
                 continue;
             }
-            match Columns::new(&row.cells(), &options.column, options.work()) {
+            match Columns::new(&row.cells(), &options.column, options.mode()) {
                 Ok(columns) => {
                     return Ok(Some(Header {
                         line: row.line,
@@ -154,15 +154,17 @@ impl Search {
                 Err(mismatch) if mismatch.is_data && is_below_headers => {}
                 Err(mismatch) => {
                     is_below_headers |= !mismatch.is_data && mismatch.cells > 1;
-                    let miss = Miss {
+                    let rejected = RejectedHeader {
                         line: row.line,
                         delimiter,
                         mismatch,
                     };
                     // In a tie, any delimiter beats the comma, which may be a decimal mark.
                     let closest = self.closest.as_ref();
-                    if closest.is_none_or(|closest| miss.likeness() >= closest.likeness()) {
-                        self.closest = Some(miss);
+                    if closest.is_none_or(|closest| {
+                        rejected.header_likeness() >= closest.header_likeness()
+                    }) {
+                        self.closest = Some(rejected);
                     }
                 }
             }
@@ -171,11 +173,11 @@ impl Search {
     }
 
     fn into_error(self) -> FileError {
-        match (self.closest, self.damage) {
-            (Some(miss), damage) if damage.is_none() || miss.mismatch.known > 0 => {
-                miss.into_error()
+        match (self.closest, self.read_error) {
+            (Some(rejected), read_error) if read_error.is_none() || rejected.mismatch.known > 0 => {
+                rejected.into_error()
             }
-            (_, damage) => damage.unwrap_or(FileError::Empty),
+            (_, read_error) => read_error.unwrap_or(FileError::Empty),
         }
     }
 }

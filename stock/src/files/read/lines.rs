@@ -6,21 +6,21 @@ use std::io::{self, BufRead as _, BufReader};
 
 use encoding_rs::{Encoding, UTF_8};
 
-use super::source::{Source, Text};
+use super::source::{Source, Utf8Reader};
 use crate::files::error::FileError;
 
 /// The longest row, in bytes. It leaves room for long descriptions of products.
-pub(super) const MAX_ROW: usize = 4 * 1024 * 1024;
+pub(super) const MAX_ROW_BYTES: usize = 4 * 1024 * 1024;
 
 /// DOS programs end a file with this character.
-const END_OF_FILE: char = '\x1A';
+const DOS_END_OF_FILE: char = '\x1A';
 
 const BYTE_ORDER_MARK: char = '\u{FEFF}';
 
 /// A reader of lines, without their ends.
 #[derive(Debug)]
-pub(super) struct Lines {
-    text: BufReader<Text>,
+pub(super) struct LineReader {
+    text: BufReader<Utf8Reader>,
     encoding: &'static Encoding,
     /// The lines that were read, from the next one on.
     ahead: VecDeque<String>,
@@ -30,7 +30,7 @@ pub(super) struct Lines {
     is_after_return: bool,
 }
 
-impl Lines {
+impl LineReader {
     pub(super) fn new(source: &Source) -> io::Result<Self> {
         Ok(Self {
             text: BufReader::new(source.text()?),
@@ -53,12 +53,12 @@ impl Lines {
             let Some(bytes) = self.read_line(number)? else {
                 return Ok(None);
             };
-            let line = self.decoded(&bytes, number)?;
+            let line = self.decode_line(&bytes, number)?;
             // Strip a byte order mark from every line, because concatenated files have one at the
             // start of each part.
             let line = line.trim_start_matches(BYTE_ORDER_MARK);
             self.ahead
-                .push_back(line.trim_end_matches(END_OF_FILE).to_owned());
+                .push_back(line.trim_end_matches(DOS_END_OF_FILE).to_owned());
         }
         Ok(Some(&self.ahead[distance]))
     }
@@ -84,10 +84,10 @@ impl Lines {
             let taken = end.map_or(buffer.len(), |end| end + 1);
             line.extend_from_slice(&buffer[..taken]);
             self.text.consume(taken);
-            if line.len() > MAX_ROW {
+            if line.len() > MAX_ROW_BYTES {
                 return Err(FileError::LongRow {
                     line: number,
-                    limit: MAX_ROW,
+                    limit: MAX_ROW_BYTES,
                 });
             }
             if end.is_some() {
@@ -97,12 +97,12 @@ impl Lines {
         }
     }
 
-    fn decoded<'a>(&self, bytes: &'a [u8], number: u64) -> Result<&'a str, FileError> {
+    fn decode_line<'a>(&self, bytes: &'a [u8], number: u64) -> Result<&'a str, FileError> {
         // Reject a decoded line that contains U+FFFD, because the decoder puts that character in
         // place of bytes that it cannot read.
-        let is_whole =
+        let is_intact =
             |text: &&str| self.encoding == UTF_8 || !text.contains(char::REPLACEMENT_CHARACTER);
-        let text = str::from_utf8(bytes).ok().filter(is_whole);
+        let text = str::from_utf8(bytes).ok().filter(is_intact);
         text.ok_or(FileError::Encoding {
             line: number,
             encoding: self.encoding.name(),

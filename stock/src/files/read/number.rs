@@ -10,17 +10,17 @@ pub(super) enum Decimal {
 }
 
 /// Characters that only ever separate thousands: four kinds of spaces, and the Swiss apostrophe.
-const GROUPING: [char; 6] = [' ', '\u{A0}', '\u{202F}', '\u{2009}', '\'', '’'];
+const THOUSANDS_SEPARATORS: [char; 6] = [' ', '\u{A0}', '\u{202F}', '\u{2009}', '\'', '’'];
 
 /// Characters that separate thousands in some countries, and decimals in others.
-const MARKS: [char; 2] = ['.', ','];
+const DECIMAL_MARKS: [char; 2] = ['.', ','];
 
 /// Spreadsheets keep so many digits of a number, and replace the others by zeros.
-pub(crate) const KEPT_DIGITS: usize = 15;
+pub(crate) const MAX_SPREADSHEET_DIGITS: usize = 15;
 
 /// The largest exponent of a number that lacks its last digits. Spreadsheets round from 10^11 on,
 /// and in narrow columns.
-const MAX_PADDED_POWER: usize = 8;
+const MAX_PADDED_EXPONENT: usize = 8;
 
 /// Why a cell is no whole number.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -46,15 +46,18 @@ pub(super) enum NumberError {
 
 /// Reads `1200`, `1 200`, `1200.0`, `1200,00`, `1,200.00`, `1.200,00` and `1.200E+03`. `1,200`
 /// needs the decimal mark.
-pub(super) fn whole_number(cell: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
+pub(super) fn parse_whole_number(cell: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
     if is_digits(cell) {
         return cell.parse().map_err(|_| NumberError::TooLarge);
     }
     if decimal.is_some_and(|named| proven_decimal(cell).is_some_and(|mark| mark != named)) {
         return Err(NumberError::OtherMark);
     }
-    let Signed { size, is_negative } = Signed::of(cell);
-    match unsigned(size, decimal) {
+    let SignedText {
+        magnitude,
+        is_negative,
+    } = SignedText::of(cell);
+    match parse_unsigned(magnitude, decimal) {
         number @ (Ok(0) | Err(NumberError::Text)) => number,
         _ if is_negative => Err(NumberError::Negative),
         number => number,
@@ -63,12 +66,14 @@ pub(super) fn whole_number(cell: &str, decimal: Option<Decimal>) -> Result<u64, 
 
 /// The decimal mark of a cell that is a number with only one of the two.
 pub(super) fn proven_decimal(cell: &str) -> Option<Decimal> {
-    let size = Signed::of(cell).size;
-    let last = size.chars().rfind(|character| MARKS.contains(character))?;
-    if let Err(NumberError::Text | NumberError::Ambiguous) = unsigned(size, None) {
+    let magnitude = SignedText::of(cell).magnitude;
+    let last = magnitude
+        .chars()
+        .rfind(|character| DECIMAL_MARKS.contains(character))?;
+    if let Err(NumberError::Text | NumberError::Ambiguous) = parse_unsigned(magnitude, None) {
         return None;
     }
-    let separates_thousands = size.matches(last).count() > 1;
+    let separates_thousands = magnitude.matches(last).count() > 1;
     Some(match (last, separates_thousands) {
         ('.', false) | (',', true) => Decimal::Point,
         _ => Decimal::Comma,
@@ -77,12 +82,12 @@ pub(super) fn proven_decimal(cell: &str) -> Option<Decimal> {
 
 /// Whether this is a number like `1.23457E+17`.
 pub(super) fn is_scientific(text: &str) -> bool {
-    Scientific::of(text).is_some_and(|number| !number.is_below_one)
+    ScientificNumber::of(text).is_some_and(|number| !number.is_below_one)
 }
 
 /// Whether this is a number like `1.2E+03`, which does not show its last digits.
 pub(super) fn may_be_rounded(cell: &str) -> bool {
-    Scientific::of(Signed::of(cell).size).is_some_and(|number| number.is_padded())
+    ScientificNumber::of(SignedText::of(cell).magnitude).is_some_and(|number| number.is_padded())
 }
 
 /// Whether this is a number like `+12`, which looks like a change and not like a count.
@@ -91,7 +96,7 @@ pub(super) fn has_plus(cell: &str) -> bool {
 }
 
 fn without_text_mark(cell: &str) -> &str {
-    let text = text_of_formula(cell).or_else(|| cell.strip_prefix('\''));
+    let text = formula_text(cell).or_else(|| cell.strip_prefix('\''));
     text.unwrap_or(cell)
 }
 
@@ -100,17 +105,17 @@ pub(crate) fn is_digits(text: &str) -> bool {
 }
 
 /// The text in `="007"`, with which programs keep a spreadsheet from reading a number.
-pub(super) fn text_of_formula(cell: &str) -> Option<&str> {
+pub(super) fn formula_text(cell: &str) -> Option<&str> {
     cell.strip_prefix("=\"")?.strip_suffix('"')
 }
 
 /// A cell without its sign, and without what marks it as text.
-struct Signed<'a> {
-    size: &'a str,
+struct SignedText<'a> {
+    magnitude: &'a str,
     is_negative: bool,
 }
 
-impl<'a> Signed<'a> {
+impl<'a> SignedText<'a> {
     /// Accountants write `(2)` and `2-` for `-2`.
     fn of(cell: &'a str) -> Self {
         let text = without_text_mark(cell);
@@ -118,14 +123,14 @@ impl<'a> Signed<'a> {
         let negative = negative.or_else(|| text.strip_suffix('-'));
         let negative = negative.or_else(|| text.strip_prefix('(')?.strip_suffix(')'));
         Self {
-            size: negative.or(text.strip_prefix('+')).unwrap_or(text),
+            magnitude: negative.or(text.strip_prefix('+')).unwrap_or(text),
             is_negative: negative.is_some(),
         }
     }
 }
 
 /// The parts of `1.25E+02`.
-struct Scientific<'a> {
+struct ScientificNumber<'a> {
     first: &'a str,
     decimals: &'a str,
     power: usize,
@@ -133,11 +138,11 @@ struct Scientific<'a> {
     is_below_one: bool,
 }
 
-impl<'a> Scientific<'a> {
+impl<'a> ScientificNumber<'a> {
     fn of(text: &'a str) -> Option<Self> {
         let (digits, exponent) = text.split_once(['E', 'e'])?;
         let power = exponent.strip_prefix(['+', '-'])?;
-        let (first, decimals) = digits.split_once(MARKS).unwrap_or((digits, ""));
+        let (first, decimals) = digits.split_once(DECIMAL_MARKS).unwrap_or((digits, ""));
         let has_digits = is_digits(first) && (digits == first || is_digits(decimals));
         (has_digits && first.len() == 1 && is_digits(power)).then(|| Self {
             first,
@@ -156,26 +161,26 @@ impl<'a> Scientific<'a> {
             let is_zero = is_zeros(self.first) && is_zeros(self.decimals);
             return is_zero.then_some(0).ok_or(NumberError::Fraction);
         }
-        if self.is_padded() && self.power > MAX_PADDED_POWER {
+        if self.is_padded() && self.power > MAX_PADDED_EXPONENT {
             return Err(NumberError::Rounded);
         }
         let decimals = format!("{:0<width$}", self.decimals, width = self.power.min(20));
         let parts = decimals.split_at_checked(self.power);
         let (whole, rest) = parts.ok_or(NumberError::TooLarge)?;
-        without_fraction(&format!("{}{whole}", self.first), rest)
+        parse_if_whole(&format!("{}{whole}", self.first), rest)
     }
 }
 
-fn unsigned(text: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
-    if let Some(number) = Scientific::of(text) {
+fn parse_unsigned(text: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
+    if let Some(number) = ScientificNumber::of(text) {
         return number.value();
     }
     let (whole, decimals) = split_decimals(text, decimal)?;
-    let digits = ungrouped(whole).filter(|_| is_digits(decimals));
-    without_fraction(&digits.ok_or(NumberError::Text)?, decimals)
+    let digits = strip_thousands_separators(whole).filter(|_| is_digits(decimals));
+    parse_if_whole(&digits.ok_or(NumberError::Text)?, decimals)
 }
 
-fn without_fraction(digits: &str, decimals: &str) -> Result<u64, NumberError> {
+fn parse_if_whole(digits: &str, decimals: &str) -> Result<u64, NumberError> {
     if !is_zeros(decimals) {
         return Err(NumberError::Fraction);
     }
@@ -188,7 +193,7 @@ fn is_zeros(digits: &str) -> bool {
 
 /// Splits at the last point or comma, unless that character separates thousands.
 fn split_decimals(text: &str, decimal: Option<Decimal>) -> Result<(&str, &str), NumberError> {
-    let Some(position) = text.rfind(MARKS) else {
+    let Some(position) = text.rfind(DECIMAL_MARKS) else {
         return Ok((text, "0"));
     };
     let (whole, decimals) = (&text[..position], &text[position + 1..]);
@@ -196,7 +201,7 @@ fn split_decimals(text: &str, decimal: Option<Decimal>) -> Result<(&str, &str), 
     if whole.contains(mark) {
         return Ok((text, "0"));
     }
-    if !is_first_group(whole) || !is_group(decimals) {
+    if !is_leading_digit_group(whole) || !is_digit_group(decimals) {
         return Ok((whole, decimals));
     }
     match (decimal, mark) {
@@ -207,22 +212,23 @@ fn split_decimals(text: &str, decimal: Option<Decimal>) -> Result<(&str, &str), 
 }
 
 /// The digits of a number whose groups of three are separated by one kind of character.
-fn ungrouped(whole: &str) -> Option<String> {
+fn strip_thousands_separators(whole: &str) -> Option<String> {
     let Some(separator) = whole.chars().find(|character| !character.is_ascii_digit()) else {
         return is_digits(whole).then(|| whole.to_owned());
     };
     let mut groups = whole.split(separator);
-    let is_grouped = (GROUPING.contains(&separator) || MARKS.contains(&separator))
-        && groups.next().is_some_and(is_first_group)
-        && groups.all(is_group);
+    let is_grouped = (THOUSANDS_SEPARATORS.contains(&separator)
+        || DECIMAL_MARKS.contains(&separator))
+        && groups.next().is_some_and(is_leading_digit_group)
+        && groups.all(is_digit_group);
     is_grouped.then(|| whole.replace(separator, ""))
 }
 
-fn is_first_group(text: &str) -> bool {
+fn is_leading_digit_group(text: &str) -> bool {
     is_digits(text) && text.len() <= 3 && !text.starts_with('0')
 }
 
-fn is_group(text: &str) -> bool {
+fn is_digit_group(text: &str) -> bool {
     is_digits(text) && text.len() == 3
 }
 
@@ -268,11 +274,11 @@ mod tests {
         ];
         for (number, cells) in cases {
             for cell in cells {
-                assert_eq!(whole_number(cell, None), Ok(number), "{cell}");
+                assert_eq!(parse_whole_number(cell, None), Ok(number), "{cell}");
             }
         }
         assert_eq!(
-            whole_number("9223372036854775807.0", None),
+            parse_whole_number("9223372036854775807.0", None),
             Ok(u64::MAX / 2)
         );
     }
@@ -324,7 +330,7 @@ mod tests {
         ];
         for (error, cells) in cases {
             for cell in cells {
-                assert_eq!(whole_number(cell, None), Err(error.clone()), "{cell}");
+                assert_eq!(parse_whole_number(cell, None), Err(error.clone()), "{cell}");
             }
         }
     }

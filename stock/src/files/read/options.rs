@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 
-use super::columns::{NamedColumn, Work};
+use super::columns::{ImportMode, NamedColumn};
 use super::number::Decimal;
 use crate::domain::note::{MAX_REFERENCE, Reference};
 use crate::domain::operation::Id;
@@ -13,7 +13,7 @@ use crate::domain::operation::Id;
 pub(crate) struct Options {
     /// Add the quantities to the stock instead of replacing it, as a delivery with this id. Each
     /// id adds to a record only once, so you can safely repeat the import.
-    #[arg(long, value_name = "ID", value_parser = delivery)]
+    #[arg(long, value_name = "ID", value_parser = parse_delivery_id)]
     #[arg(conflicts_with_all = ["negative", "repeats", "absent", "below_committed", "create_only", "regroup"])]
     pub(crate) add: Option<Reference>,
     /// Choose the column for sku, variant_id, warehouse, product_id, quantity or expected. NAME=
@@ -59,16 +59,16 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    pub(super) fn work(&self) -> Work {
+    pub(super) fn mode(&self) -> ImportMode {
         match (&self.add, self.regroup) {
-            (Some(_), _) => Work::Delivery,
-            (None, true) => Work::Regrouping,
-            (None, false) => Work::Count,
+            (Some(_), _) => ImportMode::Delivery,
+            (None, true) => ImportMode::Regrouping,
+            (None, false) => ImportMode::Count,
         }
     }
 
     /// Whether the file is a delivery whose column of quantities the user has not named.
-    pub(super) fn guesses_delivered_units(&self) -> bool {
+    pub(super) fn guesses_delivery_column(&self) -> bool {
         self.add.is_some() && !self.column.iter().any(NamedColumn::is_quantity)
     }
 
@@ -85,7 +85,7 @@ impl Options {
 }
 
 /// Spaces around an id are dropped, because they would make it another delivery.
-fn delivery(id: &str) -> Result<Reference, String> {
+fn parse_delivery_id(id: &str) -> Result<Reference, String> {
     let expected =
         |_| format!("expected 1 to {MAX_REFERENCE} characters without control characters");
     Reference::new(id.trim()).map_err(expected)

@@ -1,28 +1,31 @@
 //! Finds columns of places that are not read as the warehouse.
 
 use super::columns::{Columns, Role};
-use crate::files::error::shown;
+use crate::files::error::quoted;
 
 /// An unread column with several places. A file with only one place needs no warehouse.
 #[derive(Debug)]
-pub(super) struct UnreadPlaces {
+pub(super) struct UnreadLocations {
     pub(super) position: usize,
     /// Its first two different places.
     examples: Vec<String>,
 }
 
 /// The search for such columns.
-pub(super) struct PlaceSearch<'a> {
+pub(super) struct LocationSearch<'a> {
     columns: &'a Columns,
-    candidates: Vec<UnreadPlaces>,
+    candidates: Vec<UnreadLocations>,
 }
 
-impl<'a> PlaceSearch<'a> {
+impl<'a> LocationSearch<'a> {
     pub(super) fn new(columns: &'a Columns) -> Self {
-        let candidates = columns.unread_places.iter().map(|&position| UnreadPlaces {
-            position,
-            examples: Vec::new(),
-        });
+        let candidates = columns
+            .unread_locations
+            .iter()
+            .map(|&position| UnreadLocations {
+                position,
+                examples: Vec::new(),
+            });
         Self {
             columns,
             candidates: candidates.collect(),
@@ -33,32 +36,33 @@ impl<'a> PlaceSearch<'a> {
         if cells == self.columns.headers() {
             return;
         }
-        for UnreadPlaces { position, examples } in &mut self.candidates {
-            let place = cells.get(*position).copied().unwrap_or_default();
-            let differs =
-                |known: &String| known != place && known.to_lowercase() != place.to_lowercase();
+        for UnreadLocations { position, examples } in &mut self.candidates {
+            let location = cells.get(*position).copied().unwrap_or_default();
+            let differs = |known: &String| {
+                known != location && known.to_lowercase() != location.to_lowercase()
+            };
             if examples.len() < 2
-                && self.columns.is_place(*position, place)
+                && self.columns.is_location(*position, location)
                 && examples.iter().all(differs)
             {
-                examples.push(place.to_owned());
+                examples.push(location.to_owned());
             }
         }
     }
 
-    pub(super) fn into_found(mut self) -> Vec<UnreadPlaces> {
+    pub(super) fn into_found(mut self) -> Vec<UnreadLocations> {
         self.candidates.retain(|column| column.examples.len() > 1);
         self.candidates
     }
 }
 
-impl UnreadPlaces {
+impl UnreadLocations {
     pub(super) fn warning(&self, columns: &Columns) -> String {
-        let examples = Vec::from_iter(self.examples.iter().map(|place| shown(place)));
+        let examples = Vec::from_iter(self.examples.iter().map(|location| quoted(location)));
         format!(
             "the column {} lists several locations, such as {}, but is not read as the warehouse. \
              Read it with {}, or ignore it with --column warehouse=",
-            shown(&columns.headers()[self.position]),
+            quoted(&columns.headers()[self.position]),
             examples.join(" and "),
             columns.flag_or_placeholder(Role::Warehouse, self.position)
         )

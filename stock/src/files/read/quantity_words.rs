@@ -1,21 +1,22 @@
 //! The words that shops write in a column of quantities.
 
-use super::number::{NumberError, whole_number};
+use super::number::{NumberError, parse_whole_number};
 
 /// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
-pub(super) const NO_QUANTITY: [&str; 5] = ["", "not stocked", "parent", "instock", "in stock"];
+pub(super) const NO_QUANTITY_WORDS: [&str; 5] =
+    ["", "not stocked", "parent", "instock", "in stock"];
 
 /// What Wix writes for 0.
-pub(super) const SOLD_OUT: [&str; 2] = ["outofstock", "out of stock"];
+pub(super) const SOLD_OUT_WORDS: [&str; 2] = ["outofstock", "out of stock"];
 
 /// Whether a cell is something that a column of quantities may have, even an invalid number.
 pub(super) fn may_be_units(text: &str) -> bool {
-    is_one_of(text, &NO_QUANTITY) || is_one_of(text, &SOLD_OUT) || is_number(text)
+    is_one_of(text, &NO_QUANTITY_WORDS) || is_one_of(text, &SOLD_OUT_WORDS) || is_number(text)
 }
 
 /// Whether a cell is a number, even one that is no valid quantity.
 pub(super) fn is_number(text: &str) -> bool {
-    whole_number(text, None) != Err(NumberError::Text)
+    parse_whole_number(text, None) != Err(NumberError::Text)
 }
 
 /// Finds `12` in `12`, `12 pcs`, `12pcs` and `12 of 20`, but not in `12 Dec 2026`.

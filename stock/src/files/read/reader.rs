@@ -2,51 +2,51 @@
 
 use std::collections::BTreeSet;
 
-use super::cells::Cells;
+use super::cells::RowCells;
 use super::file::StockFile;
-use super::rows::{Entry, Row};
-use super::sums::Sum;
+use super::rows::{Row, RowEntry};
+use super::sums::RunningTotal;
 use super::table::Table;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
 
 /// How many names of warehouses without a number are remembered for a message.
-const MAX_UNNUMBERED: usize = 100;
+const MAX_UNNUMBERED_WAREHOUSES: usize = 100;
 
 /// What a reader has seen so far.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct ReadSummary {
     /// The warehouses of the rows that name a record.
     pub(crate) warehouses: BTreeSet<Id>,
     /// The first warehouses that are no number and were given none.
     pub(crate) unnumbered: Vec<String>,
     /// The first line that may name a record, but cannot be read.
     pub(crate) unreadable: Option<u64>,
-    sum: Sum,
+    sum: RunningTotal,
 }
 
 /// A reader of rows.
 #[derive(Debug)]
-pub(crate) struct Rows<'a> {
+pub(crate) struct RowReader<'a> {
     file: &'a StockFile,
     table: Table,
-    pub(crate) seen: Seen,
+    pub(crate) seen: ReadSummary,
 }
 
-impl<'a> Rows<'a> {
+impl<'a> RowReader<'a> {
     /// Starts at the first row. Earlier readers of the file must not be used any more.
     pub(crate) fn new(file: &'a StockFile) -> Result<Self, FileError> {
         Ok(Self {
             file,
             table: file.table()?,
-            seen: Seen::default(),
+            seen: ReadSummary::default(),
         })
     }
 
-    pub(crate) fn next_entry(&mut self) -> Result<Option<Entry<Row>>, FileError> {
+    pub(crate) fn next_entry(&mut self) -> Result<Option<RowEntry<Row>>, FileError> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
-            let cells = Cells::new(self.file, &row, self.seen.sum);
+            let cells = RowCells::new(self.file, &row, self.seen.sum);
             // Skip further copies of the header row, which printed lists and concatenated files
             // contain.
             if !cells.is_header() {
@@ -59,16 +59,16 @@ impl<'a> Rows<'a> {
     }
 }
 
-impl Seen {
-    fn add(&mut self, cells: &Cells<'_>, entry: &Entry<Row>) {
+impl ReadSummary {
+    fn add(&mut self, cells: &RowCells<'_>, entry: &RowEntry<Row>) {
         self.sum.add(cells.readable_quantity());
         if let Some(name) = &entry.name {
             self.warehouses.insert(name.warehouse_id);
         } else if let Some(warehouse) = cells.unnumbered_warehouse() {
             let name = warehouse.to_lowercase();
-            let is_it = |known: &String| known.to_lowercase() == name;
-            let has_room = self.unnumbered.len() < MAX_UNNUMBERED;
-            if entry.content.is_err() && has_room && !self.unnumbered.iter().any(is_it) {
+            let is_same = |known: &String| known.to_lowercase() == name;
+            let has_room = self.unnumbered.len() < MAX_UNNUMBERED_WAREHOUSES;
+            if entry.content.is_err() && has_room && !self.unnumbered.iter().any(is_same) {
                 self.unnumbered.push(warehouse.to_owned());
             }
         } else if cells.may_name_a_record() {

@@ -6,42 +6,42 @@ use super::columns::{Columns, Role};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
-use crate::files::error::{Problem, shown};
+use crate::files::error::{Problem, quoted};
 
 /// A row below the header.
 #[derive(Debug)]
-pub(crate) struct Entry<T> {
+pub(crate) struct RowEntry<T> {
     pub(crate) line: u64,
     /// `None` for a row without a quantity. The error is for an invalid row.
     pub(crate) content: Result<Option<T>, Problem>,
     /// The record that the row names, also if it is invalid or has no quantity.
-    pub(crate) name: Option<Name>,
+    pub(crate) name: Option<RecordName>,
     /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any
     /// warehouse.
-    pub(crate) guesses: Vec<Name>,
+    pub(crate) guesses: Vec<RecordName>,
     /// A hash of all cells.
-    pub(crate) text: u64,
+    pub(crate) cells_hash: u64,
     pub(crate) warnings: Vec<Problem>,
 }
 
-impl<T> Entry<T> {
+impl<T> RowEntry<T> {
     pub(crate) fn row(&self) -> Option<&T> {
         self.content.as_ref().ok()?.as_ref()
     }
 
     /// Its name, or else the guesses.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &RecordName> {
         self.name.iter().chain(&self.guesses)
     }
 
     /// Converts or rejects the content of a valid row.
-    pub(crate) fn and_then<U>(self, convert: impl FnOnce(T) -> Result<U, Problem>) -> Entry<U> {
-        Entry {
+    pub(crate) fn and_then<U>(self, convert: impl FnOnce(T) -> Result<U, Problem>) -> RowEntry<U> {
+        RowEntry {
             line: self.line,
             content: self.content.and_then(|row| row.map(convert).transpose()),
             name: self.name,
             guesses: self.guesses,
-            text: self.text,
+            cells_hash: self.cells_hash,
             warnings: self.warnings,
         }
     }
@@ -49,7 +49,7 @@ impl<T> Entry<T> {
 
 /// How a row names its record. It has a SKU, a variant, or both.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Name {
+pub(crate) struct RecordName {
     pub(crate) sku: Option<Sku>,
     pub(crate) variant_id: Option<Id>,
     pub(crate) warehouse_id: Id,
@@ -59,19 +59,19 @@ pub(crate) struct Name {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) line: u64,
-    pub(crate) name: Name,
+    pub(crate) name: RecordName,
     pub(crate) product_id: Option<Id>,
     pub(crate) quantity: Option<Quantity>,
     pub(crate) expected: Option<Quantity>,
     /// The first column that shows units of open orders among the quantity.
-    pub(crate) committed: Option<Share>,
+    pub(crate) committed: Option<ColumnUnits>,
     /// The first column that shows units among the quantity that are not for sale.
-    pub(crate) unavailable: Option<Share>,
+    pub(crate) unavailable: Option<ColumnUnits>,
 }
 
 /// Some of the units of a row, and the position of their column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Share {
+pub(crate) struct ColumnUnits {
     pub(crate) position: usize,
     pub(crate) units: u64,
 }
@@ -97,7 +97,7 @@ impl Row {
     }
 }
 
-impl Name {
+impl RecordName {
     /// The column that names the variant.
     pub(crate) fn role(&self) -> Role {
         match self.sku {
@@ -115,10 +115,10 @@ impl Name {
     }
 }
 
-impl Display for Name {
+impl Display for RecordName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.sku {
-            Some(sku) => f.write_str(&shown(sku.as_str()))?,
+            Some(sku) => f.write_str(&quoted(sku.as_str()))?,
             None => write!(f, "variant {}", self.variant_id.unwrap_or_default())?,
         }
         write!(f, " in warehouse {}", self.warehouse_id)

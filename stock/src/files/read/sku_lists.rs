@@ -1,10 +1,10 @@
 //! Recognises a cell with several SKUs, as Etsy writes it for a listing with variations.
 
-pub(super) const CAUSE: &str = "the cell looks like a list of SKUs that share one total quantity; \
+pub(super) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that share one total quantity; \
     give each SKU a row of its own";
 
 /// Whether this is like `TEE-S,TEE-M` or `TEE-S; TEE-M`, and unlike `6,5Y` and `CAP, red`.
-pub(super) fn is_list(text: &str) -> bool {
+pub(super) fn is_sku_list(text: &str) -> bool {
     let mut separators = text.match_indices([',', ';', '|']);
     separators.any(|(position, separator)| {
         let before = &text[..position];
@@ -13,8 +13,8 @@ pub(super) fn is_list(text: &str) -> bool {
             return false;
         }
         let is_bare_comma = separator == "," && !after.starts_with(' ');
-        let begins_alike = text.chars().take(2).eq(after.trim_start().chars().take(2));
-        is_bare_comma || begins_alike
+        let has_same_prefix = text.chars().take(2).eq(after.trim_start().chars().take(2));
+        is_bare_comma || has_same_prefix
     })
 }
 

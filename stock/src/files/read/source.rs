@@ -10,10 +10,10 @@ use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
 use crate::files::error::FileError;
 
 /// How many bytes at the start of a file decide about its encoding.
-const HEAD: u64 = 64 * 1024;
+const ENCODING_SAMPLE_BYTES: u64 = 64 * 1024;
 
 /// The first bytes of files that are mistaken for CSV.
-const SIGNATURES: [(&[u8], &str); 9] = [
+const NON_CSV_SIGNATURES: [(&[u8], &str); 9] = [
     (b"PK\x03\x04", "a workbook or a ZIP archive"),
     (b"\xD0\xCF\x11\xE0", "an Excel workbook"),
     (b"<?xml", "an XML file or workbook"),
@@ -34,7 +34,7 @@ pub(crate) struct Source {
 }
 
 /// The text of a file as UTF-8. If the file is in UTF-8, its bytes are passed on unchecked.
-pub(super) type Text = DecodeReaderBytes<File, Vec<u8>>;
+pub(super) type Utf8Reader = DecodeReaderBytes<File, Vec<u8>>;
 
 impl Source {
     /// Opens a file. `named` is its encoding, unless it has a byte order mark.
@@ -63,10 +63,10 @@ impl Source {
 
     fn new(file: File, named: Option<&'static Encoding>) -> Result<Self, FileError> {
         let mut head = Vec::new();
-        (&file).take(HEAD).read_to_end(&mut head)?;
+        (&file).take(ENCODING_SAMPLE_BYTES).read_to_end(&mut head)?;
         Ok(Self {
             length: file.metadata()?.len(),
-            encoding: encoding_of(&head, named)?,
+            encoding: detect_encoding(&head, named)?,
             file,
         })
     }
@@ -86,7 +86,7 @@ impl Source {
     }
 
     /// Starts a reader at the first byte.
-    pub(super) fn text(&self) -> io::Result<Text> {
+    pub(super) fn text(&self) -> io::Result<Utf8Reader> {
         let mut file = self.file.try_clone()?;
         file.rewind()?;
         Ok(DecodeReaderBytesBuilder::new()
@@ -96,12 +96,15 @@ impl Source {
     }
 }
 
-fn encoding_of(
+fn detect_encoding(
     head: &[u8],
     named: Option<&'static Encoding>,
 ) -> Result<&'static Encoding, FileError> {
-    if let Some((_, kind)) = SIGNATURES.iter().find(|(start, _)| head.starts_with(start)) {
-        return Err(FileError::NoText(kind));
+    if let Some((_, kind)) = NON_CSV_SIGNATURES
+        .iter()
+        .find(|(start, _)| head.starts_with(start))
+    {
+        return Err(FileError::NotCsv(kind));
     }
     if let Some((encoding, _)) = Encoding::for_bom(head) {
         return Ok(encoding);
@@ -109,15 +112,15 @@ fn encoding_of(
     match named {
         // Reject a single-byte encoding for a file that is valid UTF-8. Such an encoding accepts
         // any bytes, and would turn `Ö` into `Ã–` without an error.
-        Some(named) if named != UTF_8 && named.is_single_byte() && is_utf8_beyond_ascii(head) => {
+        Some(named) if named != UTF_8 && named.is_single_byte() && is_non_ascii_utf8(head) => {
             Err(FileError::IsUtf8(named.name()))
         }
         Some(named) => Ok(named),
-        None => Ok(utf16_without_mark(head).unwrap_or(UTF_8)),
+        None => Ok(detect_utf16_without_bom(head).unwrap_or(UTF_8)),
     }
 }
 
-fn is_utf8_beyond_ascii(head: &[u8]) -> bool {
+fn is_non_ascii_utf8(head: &[u8]) -> bool {
     match str::from_utf8(head) {
         Ok(text) => !text.is_ascii(),
         // Tolerate an incomplete last character, because `head` is only the start of the file.
@@ -126,7 +129,7 @@ fn is_utf8_beyond_ascii(head: &[u8]) -> bool {
 }
 
 /// Recognises UTF-16 by its zero bytes: digits, delimiters and line ends all have one.
-fn utf16_without_mark(head: &[u8]) -> Option<&'static Encoding> {
+fn detect_utf16_without_bom(head: &[u8]) -> Option<&'static Encoding> {
     let zeros = |first| {
         head.iter()
             .skip(first)

@@ -5,7 +5,7 @@
 
 /// How a program writes quotes. Spaces around a quoted cell are padding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Style {
+pub(super) enum QuoteStyle {
     /// RFC 4180: a quote inside a quoted cell is written twice.
     Csv,
     /// It may also follow a backslash, as PHP and MySQL write it.
@@ -21,7 +21,7 @@ pub(super) enum Style {
 
 /// Why a line does not end its row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stop {
+pub(super) enum SplitError {
     /// A quoted cell goes on in the next line.
     Open,
     /// Text follows a closing quote.
@@ -32,7 +32,7 @@ pub(super) enum Stop {
 #[derive(Debug)]
 pub(super) struct Splitter {
     delimiter: char,
-    style: Style,
+    style: QuoteStyle,
     /// They keep the padding inside their quotes.
     pub(super) cells: Vec<String>,
     /// The start of a quoted cell that earlier lines have left open.
@@ -40,7 +40,7 @@ pub(super) struct Splitter {
 }
 
 impl Splitter {
-    pub(super) fn new(delimiter: char, style: Style) -> Self {
+    pub(super) fn new(delimiter: char, style: QuoteStyle) -> Self {
         Self {
             delimiter,
             style,
@@ -49,8 +49,9 @@ impl Splitter {
         }
     }
 
-    /// Adds the cells of a line. This never fails with [`Style::Mixed`] and [`Style::Text`].
-    pub(super) fn add(&mut self, line: &str) -> Result<(), Stop> {
+    /// Adds the cells of a line. This never fails with [`QuoteStyle::Mixed`] and
+    /// [`QuoteStyle::Text`].
+    pub(super) fn add(&mut self, line: &str) -> Result<(), SplitError> {
         let mut rest = self.take_cell(line)?;
         while let Some(next) = rest.strip_prefix(self.delimiter) {
             rest = self.take_cell(next)?;
@@ -60,10 +61,10 @@ impl Splitter {
 
     /// Takes the first cell of a text. Returns the rest, which is empty or begins with the
     /// delimiter.
-    fn take_cell<'a>(&mut self, text: &'a str) -> Result<&'a str, Stop> {
+    fn take_cell<'a>(&mut self, text: &'a str) -> Result<&'a str, SplitError> {
         let inside = match (&self.open, self.unpadded(text).strip_prefix('"')) {
             (Some(_), _) => text,
-            (None, Some(inside)) if self.style != Style::Text => inside,
+            (None, Some(inside)) if self.style != QuoteStyle::Text => inside,
             (None, _) => return Ok(self.take_plain_cell(text)),
         };
         let start = self.open.take().unwrap_or_default();
@@ -73,7 +74,7 @@ impl Splitter {
                 self.cells.push(joined(&inside[..quote]));
                 Ok(self.unpadded(&inside[quote + 1..]))
             }
-            Err(_) if self.style == Style::Mixed => Ok(self.take_plain_cell(text)),
+            Err(_) if self.style == QuoteStyle::Mixed => Ok(self.take_plain_cell(text)),
             Err(stop) => {
                 self.open = Some(joined(inside) + "\n");
                 Err(stop)
@@ -88,10 +89,10 @@ impl Splitter {
     }
 
     /// The position of the quote that closes a cell, in the text after the opening one.
-    fn closing_quote(&self, inside: &str) -> Result<usize, Stop> {
+    fn closing_quote(&self, inside: &str) -> Result<usize, SplitError> {
         let mut bytes = inside.bytes().enumerate().peekable();
         while let Some((position, byte)) = bytes.next() {
-            if byte == b'\\' && self.style == Style::Backslash {
+            if byte == b'\\' && self.style == QuoteStyle::Backslash {
                 bytes.next();
             }
             if byte != b'"' {
@@ -102,11 +103,11 @@ impl Splitter {
                 return Ok(position);
             }
             let is_doubled = |(_, next): &(usize, u8)| *next == b'"';
-            if self.style != Style::Undoubled && bytes.next_if(is_doubled).is_none() {
-                return Err(Stop::Broken);
+            if self.style != QuoteStyle::Undoubled && bytes.next_if(is_doubled).is_none() {
+                return Err(SplitError::Broken);
             }
         }
-        Err(Stop::Open)
+        Err(SplitError::Open)
     }
 
     fn unpadded<'a>(&self, text: &'a str) -> &'a str {

@@ -2,15 +2,15 @@
 
 use crate::domain::operation::Quantity;
 
-pub(super) const CAUSE: &str = "the row looks like a totals row; delete it, or skip it with \
+pub(super) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; delete it, or skip it with \
     --skip-invalid. If its label is really a SKU, put an apostrophe before it";
 
-pub(super) const WARNING: &str = "the row may be a totals row, because its quantity is the sum of the rows above; if so, \
+pub(super) const TOTALS_ROW_WARNING: &str = "the row may be a totals row, because its quantity is the sum of the rows above; if so, \
      delete it";
 
 /// NOTE: the export marks SKUs that are one of these, so a further label would make earlier exports
 /// invalid.
-const LABELS: [&str; 7] = [
+const TOTALS_LABELS: [&str; 7] = [
     "total",
     "totals",
     "subtotal",
@@ -21,7 +21,7 @@ const LABELS: [&str; 7] = [
 ];
 
 /// Parts of other labels.
-const WORDS: [&str; 13] = [
+const TOTAL_WORDS: [&str; 13] = [
     "total",
     "totaal",
     "sum",
@@ -39,12 +39,12 @@ const WORDS: [&str; 13] = [
 
 /// The sum of the quantities of some rows.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Sum {
+pub(super) struct RunningTotal {
     units: u64,
     rows: u64,
 }
 
-impl Sum {
+impl RunningTotal {
     pub(super) fn add(&mut self, quantity: Option<Quantity>) {
         if let Some(units @ 1..) = quantity.map(Quantity::get) {
             self.units = self.units.saturating_add(units);
@@ -59,20 +59,26 @@ impl Sum {
 }
 
 /// Whether a cell is what a row of sums has in the place of a SKU.
-pub(super) fn is_label(cell: &str) -> bool {
+pub(super) fn is_totals_label(cell: &str) -> bool {
     let text = cell.trim_end_matches(':');
-    LABELS.iter().any(|label| label.eq_ignore_ascii_case(text))
+    TOTALS_LABELS
+        .iter()
+        .any(|label| label.eq_ignore_ascii_case(text))
 }
 
 /// Whether a cell may be such a label.
-pub(super) fn has_word(cell: &str) -> bool {
+pub(super) fn has_total_word(cell: &str) -> bool {
     let text = cell.to_lowercase();
-    WORDS.iter().any(|word| text.contains(word))
+    TOTAL_WORDS.iter().any(|word| text.contains(word))
 }
 
 /// Whether a row without a SKU is a row of sums.
-pub(super) fn is_unnamed_row(cells: &[&str], quantity: Option<Quantity>, above: Sum) -> bool {
-    let is_no_title = |cell: &&str| has_word(cell) || !cell.contains(char::is_alphabetic);
-    cells.iter().any(|cell| is_label(cell))
+pub(super) fn is_unnamed_totals_row(
+    cells: &[&str],
+    quantity: Option<Quantity>,
+    above: RunningTotal,
+) -> bool {
+    let is_no_title = |cell: &&str| has_total_word(cell) || !cell.contains(char::is_alphabetic);
+    cells.iter().any(|cell| is_totals_label(cell))
         || (above.equals(quantity) && cells.iter().all(is_no_title))
 }

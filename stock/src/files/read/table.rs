@@ -4,11 +4,11 @@
 //! quotes are tried. The header decides which reading is right.
 
 use super::columns::{Columns, Role};
-use super::lines::{Lines, MAX_ROW};
+use super::lines::{LineReader, MAX_ROW_BYTES};
 use super::options::Quotes;
 use super::quantity_words::may_be_units;
 use super::source::Source;
-use super::split::{Splitter, Stop, Style};
+use super::split::{QuoteStyle, SplitError, Splitter};
 use crate::files::error::FileError;
 
 /// Most lines of a row whose quotes are not those of CSV.
@@ -17,7 +17,7 @@ const MAX_REPAIRED_LINES: usize = 500;
 /// A reader of the rows that have any text.
 #[derive(Debug)]
 pub(super) struct Table {
-    lines: Lines,
+    lines: LineReader,
     delimiter: char,
     quotes: Option<Quotes>,
 }
@@ -30,12 +30,12 @@ pub(super) struct TextRow {
     /// How many lines it has.
     lines: usize,
     cells: Vec<String>,
-    pub(super) doubt: Option<Doubt>,
+    pub(super) quote_issue: Option<QuoteIssue>,
 }
 
 /// What is unusual about the quotes of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum QuoteIssue {
     /// They are not those of CSV, but another style gives cells that fit the header.
     Repaired,
     /// No style gives cells that fit.
@@ -61,8 +61,11 @@ impl TextRow {
         self.cells.get(position).map_or("", |cell| cell.trim())
     }
 
-    fn with(self, doubt: Option<Doubt>) -> Self {
-        Self { doubt, ..self }
+    fn with_issue(self, quote_issue: Option<QuoteIssue>) -> Self {
+        Self {
+            quote_issue,
+            ..self
+        }
     }
 }
 
@@ -73,7 +76,7 @@ impl Table {
         quotes: Option<Quotes>,
     ) -> Result<Self, FileError> {
         Ok(Self {
-            lines: Lines::new(source)?,
+            lines: LineReader::new(source)?,
             delimiter,
             quotes,
         })
@@ -86,9 +89,9 @@ impl Table {
     ) -> Result<Option<TextRow>, FileError> {
         while let Some(line) = self.lines.peek(0)? {
             let row = if self.quotes == Some(Quotes::Text) || !line.contains('"') {
-                self.line_alone(0, Style::Text)?
+                self.read_single_line(0, QuoteStyle::Text)?
             } else {
-                self.row_with_quotes(columns)?
+                self.read_quoted_row(columns)?
             };
             self.lines.advance(row.lines);
             if row.has_text() {
@@ -98,44 +101,50 @@ impl Table {
         Ok(None)
     }
 
-    fn row_with_quotes(&mut self, columns: Option<&Columns>) -> Result<TextRow, FileError> {
-        let mut row = match self.read(Style::Csv, usize::MAX)? {
+    fn read_quoted_row(&mut self, columns: Option<&Columns>) -> Result<TextRow, FileError> {
+        let mut row = match self.read_in_style(QuoteStyle::Csv, usize::MAX)? {
             Some(row) => row,
-            None => self.line_alone(0, Style::Mixed)?.with(Some(Doubt::Broken)),
+            None => self
+                .read_single_line(0, QuoteStyle::Mixed)?
+                .with_issue(Some(QuoteIssue::Broken)),
         };
         let Some(columns) = columns else {
             return Ok(row);
         };
         if row.lines > 1 && self.quotes.is_none() {
-            row.doubt = self.rows_inside(&row, columns)?;
+            row.quote_issue = self.detect_embedded_rows(&row, columns)?;
         }
-        let is_misread = match row.doubt {
-            Some(Doubt::Broken) => true,
+        let is_misread = match row.quote_issue {
+            Some(QuoteIssue::Broken) => true,
             // Try other quoting styles if a quoted cell of a tab-separated file seems to contain
             // whole rows. Programs that write tabs often quote nothing, and real cells hardly ever
             // contain a tab.
-            Some(Doubt::HoldsRows) if self.delimiter == '\t' => true,
+            Some(QuoteIssue::HoldsRows) if self.delimiter == '\t' => true,
             _ => !columns.can_read(row.cells.len()),
         };
-        if is_misread && let Some(repaired) = self.repaired(columns)? {
-            return Ok(repaired.with(Some(Doubt::Repaired)));
+        if is_misread && let Some(repaired) = self.read_repaired_row(columns)? {
+            return Ok(repaired.with_issue(Some(QuoteIssue::Repaired)));
         }
         Ok(row)
     }
 
     /// The next row in one style. `None` if its quotes are broken, or are not closed within so many
     /// lines.
-    fn read(&mut self, style: Style, most_lines: usize) -> Result<Option<TextRow>, FileError> {
+    fn read_in_style(
+        &mut self,
+        style: QuoteStyle,
+        max_lines: usize,
+    ) -> Result<Option<TextRow>, FileError> {
         let mut splitter = Splitter::new(self.delimiter, style);
         let mut length = 0;
-        for distance in 0..most_lines {
+        for distance in 0..max_lines {
             let Some(line) = self.lines.peek(distance)? else {
                 break;
             };
             length += line.len() + 1;
             match splitter.add(line) {
-                Ok(()) => return Ok(Some(self.row(splitter, distance + 1))),
-                Err(Stop::Open) if length < MAX_ROW => {}
+                Ok(()) => return Ok(Some(self.finish_row(splitter, distance + 1))),
+                Err(SplitError::Open) if length < MAX_ROW_BYTES => {}
                 Err(_) => break,
             }
         }
@@ -143,29 +152,37 @@ impl Table {
     }
 
     /// Reads a line as a row of its own, in a style that cannot fail.
-    fn line_alone(&mut self, distance: usize, style: Style) -> Result<TextRow, FileError> {
+    fn read_single_line(
+        &mut self,
+        distance: usize,
+        style: QuoteStyle,
+    ) -> Result<TextRow, FileError> {
         let mut splitter = Splitter::new(self.delimiter, style);
         let ended = splitter.add(self.lines.peek(distance)?.unwrap_or_default());
         debug_assert_eq!(ended, Ok(()));
-        Ok(self.row(splitter, 1))
+        Ok(self.finish_row(splitter, 1))
     }
 
-    fn row(&self, splitter: Splitter, lines: usize) -> TextRow {
+    fn finish_row(&self, splitter: Splitter, lines: usize) -> TextRow {
         TextRow {
             line: self.lines.number(),
             lines,
             cells: splitter.cells,
-            doubt: None,
+            quote_issue: None,
         }
     }
 
     /// The next row in another style than CSV. All styles that fit the header must agree on its
     /// values, and none of these may contain a quote.
-    fn repaired(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
-        let most_lines = self.lines_of_one_row(columns)?;
+    fn read_repaired_row(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
+        let max_lines = self.max_row_lines(columns)?;
         let mut fitting = Vec::new();
-        for style in [Style::Backslash, Style::Undoubled, Style::Mixed] {
-            let row = self.read(style, most_lines)?;
+        for style in [
+            QuoteStyle::Backslash,
+            QuoteStyle::Undoubled,
+            QuoteStyle::Mixed,
+        ] {
+            let row = self.read_in_style(style, max_lines)?;
             fitting.extend(row.filter(|row| columns.is_complete(row.cells.len())));
         }
         let is_sure = |position: usize| {
@@ -178,10 +195,13 @@ impl Table {
     }
 
     /// How many lines come before the second one that is a complete row by itself.
-    fn lines_of_one_row(&mut self, columns: &Columns) -> Result<usize, FileError> {
+    fn max_row_lines(&mut self, columns: &Columns) -> Result<usize, FileError> {
         let mut complete = 0;
         for distance in 0..MAX_REPAIRED_LINES {
-            let cells = self.line_alone(distance, Style::Mixed)?.cells.len();
+            let cells = self
+                .read_single_line(distance, QuoteStyle::Mixed)?
+                .cells
+                .len();
             complete += usize::from(columns.is_complete(cells));
             if complete == 2 || self.lines.peek(distance)?.is_none() {
                 return Ok(distance);
@@ -192,11 +212,11 @@ impl Table {
 
     /// Whether a quote at the start of one title and at the end of a later one has joined several
     /// rows.
-    fn rows_inside(
+    fn detect_embedded_rows(
         &mut self,
         row: &TextRow,
         columns: &Columns,
-    ) -> Result<Option<Doubt>, FileError> {
+    ) -> Result<Option<QuoteIssue>, FileError> {
         let needed = columns.needed_cells();
         let has_room_for_a_row =
             |cell: &String| cell.contains('\n') && cell.split(self.delimiter).count() >= needed;
@@ -205,31 +225,34 @@ impl Table {
         };
         let mut lines = Vec::new();
         for distance in 0..row.lines {
-            lines.push(self.line_alone(distance, Style::Mixed)?);
+            lines.push(self.read_single_line(distance, QuoteStyle::Mixed)?);
         }
-        let begins_like_a_row = lines[0].cells.len() >= needed;
+        let starts_like_a_row = lines[0].cells.len() >= needed;
         lines.retain(TextRow::has_text);
-        let rows = lines.iter().filter(|line| is_row(line, columns)).count();
-        let holds_rows = begins_like_a_row && 2 * rows > lines.len();
+        let rows = lines
+            .iter()
+            .filter(|line| looks_like_row(line, columns))
+            .count();
+        let holds_rows = starts_like_a_row && 2 * rows > lines.len();
         let has_tabs = self.delimiter == '\t';
-        let numbers = lines.iter().map(|line| quantity(line, columns));
+        let numbers = lines.iter().map(|line| quantity_cell(line, columns));
         let has_numbers = numbers.filter(|text| !text.is_empty()).count() > 1;
         let has_foreign_values = position < needed && has_numbers;
         Ok(if holds_rows && (has_tabs || has_foreign_values) {
-            Some(Doubt::HoldsRows)
+            Some(QuoteIssue::HoldsRows)
         } else {
-            (holds_rows || has_tabs).then_some(Doubt::MayHoldRows)
+            (holds_rows || has_tabs).then_some(QuoteIssue::MayHoldRows)
         })
     }
 }
 
-fn quantity<'a>(line: &'a TextRow, columns: &Columns) -> &'a str {
+fn quantity_cell<'a>(line: &'a TextRow, columns: &Columns) -> &'a str {
     let position = columns.position(Role::Quantity);
     position.map_or("", |position| line.cell(position))
 }
 
-fn is_row(line: &TextRow, columns: &Columns) -> bool {
-    let quantity = quantity(line, columns);
+fn looks_like_row(line: &TextRow, columns: &Columns) -> bool {
+    let quantity = quantity_cell(line, columns);
     let has_its_cells = if quantity.is_empty() {
         columns.is_complete(line.cells.len())
     } else {

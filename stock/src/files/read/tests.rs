@@ -4,7 +4,7 @@ use encoding_rs::{Encoding, WINDOWS_1252};
 
 use super::file::StockFile;
 use super::options::Options;
-use super::reader::Rows;
+use super::reader::RowReader;
 use super::rows::Row;
 use super::source::Source;
 use super::table::Table;
@@ -53,7 +53,7 @@ fn read_as(
     let source = Source::copy_of(bytes, encoding);
     let file = source.and_then(|source| StockFile::new(source, &options));
     let file = file.map_err(|error| error.to_string())?;
-    let (mut reader, mut rows) = (Rows::new(&file).unwrap(), Vec::new());
+    let (mut reader, mut rows) = (RowReader::new(&file).unwrap(), Vec::new());
     while let Some(entry) = reader.next_entry().map_err(|error| error.to_string())? {
         rows.extend(entry.content.map_err(|problem| problem.to_string())?);
     }

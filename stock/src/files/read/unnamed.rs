@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 
 use super::columns::{Columns, Role};
-use super::escape::sku_of;
-use super::quantity_words::{NO_QUANTITY, is_one_of};
+use super::escape::unescape_sku;
+use super::quantity_words::{NO_QUANTITY_WORDS, is_one_of};
 use super::sums;
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
@@ -14,11 +14,11 @@ use crate::domain::sku::Sku;
 pub(super) struct NameSearch<'a> {
     columns: &'a Columns,
     has_named_row: bool,
-    candidates: Vec<Candidate>,
+    candidates: Vec<NameCandidate>,
     hasher: RandomState,
 }
 
-struct Candidate {
+struct NameCandidate {
     role: Role,
     position: usize,
     /// The hash of each value so far, with its warehouse.
@@ -27,11 +27,13 @@ struct Candidate {
 
 impl<'a> NameSearch<'a> {
     pub(super) fn new(columns: &'a Columns) -> Self {
-        let candidates = columns.other_names().map(|(role, position)| Candidate {
-            role,
-            position,
-            seen: HashSet::new(),
-        });
+        let candidates = columns
+            .identifier_columns()
+            .map(|(role, position)| NameCandidate {
+                role,
+                position,
+                seen: HashSet::new(),
+            });
         Self {
             columns,
             has_named_row: false,
@@ -44,18 +46,18 @@ impl<'a> NameSearch<'a> {
     pub(super) fn add(&mut self, cells: &[&str]) {
         let at = |position: usize| cells.get(position).copied().unwrap_or_default();
         let cell = |role| self.columns.position(role).map_or("", at);
-        let lacks = |role| is_one_of(cell(role), &NO_QUANTITY);
+        let lacks = |role| is_one_of(cell(role), &NO_QUANTITY_WORDS);
         if self.has_named_row || (lacks(Role::Quantity) && lacks(Role::Expected)) {
             return;
         }
-        if cells == self.columns.headers() || sums::is_label(cell(Role::Sku)) {
+        if cells == self.columns.headers() || sums::is_totals_label(cell(Role::Sku)) {
             return;
         }
         self.has_named_row = !cell(Role::Sku).is_empty() || !cell(Role::VariantId).is_empty();
         self.candidates.retain_mut(|candidate| {
             let name = at(candidate.position);
             let record = self.hasher.hash_one((name, cell(Role::Warehouse)));
-            is_valid(name, candidate.role) && candidate.seen.insert(record)
+            is_valid_name(name, candidate.role) && candidate.seen.insert(record)
         });
     }
 
@@ -65,7 +67,8 @@ impl<'a> NameSearch<'a> {
             return "give the item a SKU, or skip such rows with --skip-invalid".into();
         }
         let advice = "no row has one, so fill in a SKU for each item";
-        let flag = |candidate: &Candidate| self.columns.flag(candidate.role, candidate.position);
+        let flag =
+            |candidate: &NameCandidate| self.columns.flag(candidate.role, candidate.position);
         match self.candidates.iter().find_map(flag) {
             Some(flag) => format!("{advice}, or identify the items with {flag}"),
             None => advice.into(),
@@ -73,9 +76,9 @@ impl<'a> NameSearch<'a> {
     }
 }
 
-fn is_valid(name: &str, role: Role) -> bool {
+fn is_valid_name(name: &str, role: Role) -> bool {
     match role {
         Role::VariantId => name.parse().is_ok_and(|number| Id::new(number).is_ok()),
-        _ => sku_of(name).is_ok_and(|sku| Sku::new(sku).is_ok()),
+        _ => unescape_sku(name).is_ok_and(|sku| Sku::new(sku).is_ok()),
     }
 }

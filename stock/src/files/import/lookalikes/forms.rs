@@ -3,20 +3,20 @@
 use encoding_rs::{Encoding, MACINTOSH, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::files::read::escape::INVISIBLE;
-use crate::files::read::number::{KEPT_DIGITS, is_digits};
+use crate::files::read::escape::INVISIBLE_CHARS;
+use crate::files::read::number::{MAX_SPREADSHEET_DIGITS, is_digits};
 
 /// Encodings in which programs open UTF-8 by mistake.
-const MISTAKEN: [&Encoding; 4] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACINTOSH];
+const MISTAKEN_ENCODINGS: [&Encoding; 4] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACINTOSH];
 
 const DASHES: [char; 5] = ['\u{2010}', '\u{2012}', '–', '—', '−'];
 
 /// Marks that cling to a SKU when it is copied from a sentence or a list. `+` is none of them,
 /// because `S21+` is another article than `S21`.
-const PUNCTUATION: [char; 10] = ['.', ',', ';', ':', '!', '*', '-', '_', '"', '\''];
+const STRAY_PUNCTUATION: [char; 10] = ['.', ',', ';', ':', '!', '*', '-', '_', '"', '\''];
 
 /// How the months begin in English, and in German.
-const MONTHS: [&[&str]; 12] = [
+const MONTH_PREFIXES: [&[&str]; 12] = [
     &["jan"],
     &["feb"],
     &["mar", "mär", "mrz"],
@@ -32,19 +32,19 @@ const MONTHS: [&[&str]; 12] = [
 ];
 
 /// Two numbers of a date, the smaller one first: countries disagree on their order.
-pub(super) type Date = [u64; 2];
+pub(super) type DateKey = [u64; 2];
 
 /// What a new SKU may look like.
-pub(super) enum Form {
-    /// Its [`folded`] text.
+pub(super) enum SkuForm {
+    /// Its [`normalized`] text.
     Text(String),
-    /// Its [`form_of_date`].
-    Date(Date),
+    /// Its [`date_key_of`].
+    Date(DateKey),
 }
 
 /// The forms of the new SKUs that may be this one.
-pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
-    let text = folded(known);
+pub(super) fn damaged_forms(known: &str) -> Vec<SkuForm> {
+    let text = normalized(known);
     let mut texts = Vec::new();
     // Add `12345` for the SKU `12.345`, because a spreadsheet may read the point or the comma as a
     // thousands separator.
@@ -53,59 +53,60 @@ pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
         && is_digits(group)
         && group.len() == 3
     {
-        texts.push(folded(&format!("{whole}{group}")));
+        texts.push(normalized(&format!("{whole}{group}")));
     }
-    if is_digits(&text) && text.len() > KEPT_DIGITS {
+    if is_digits(&text) && text.len() > MAX_SPREADSHEET_DIGITS {
         let digits = text.len();
-        texts.push(format!("{:0<digits$}", &text[..KEPT_DIGITS]));
+        texts.push(format!("{:0<digits$}", &text[..MAX_SPREADSHEET_DIGITS]));
     }
     // Saving a file in an encoding that lacks a character replaces the character with a
     // placeholder. Add these spellings of the SKU too, such as `K?SE` for `KÄSE`.
     if !known.is_ascii() {
         for mark in ["?", "\u{FFFD}"] {
             let is_lost = |character: char| !character.is_ascii();
-            texts.push(folded(&known.replace(is_lost, mark)));
+            texts.push(normalized(&known.replace(is_lost, mark)));
         }
     }
     texts.push(text);
-    let date = match parts_of_date(known).as_deref() {
-        Some([first, second]) => Some(Form::Date(date(first.number, second.number))),
+    let date = match date_parts(known).as_deref() {
+        Some([first, second]) => Some(SkuForm::Date(date_key(first.number, second.number))),
         _ => None,
     };
-    texts.into_iter().map(Form::Text).chain(date).collect()
+    texts.into_iter().map(SkuForm::Text).chain(date).collect()
 }
 
 /// The same text for SKUs that differ only in case, encoding, invisible characters, punctuation
 /// at their ends, or the spelling of a number.
-pub(super) fn folded(sku: &str) -> String {
+pub(super) fn normalized(sku: &str) -> String {
     let text = if sku.is_ascii() {
         sku.to_ascii_lowercase()
     } else {
-        let repaired = decoded_again(sku);
+        let repaired = repair_encoding(sku);
         let normal: String = repaired.as_deref().unwrap_or(sku).nfkc().collect();
-        let visible = normal.replace(INVISIBLE, "");
+        let visible = normal.replace(INVISIBLE_CHARS, "");
         visible.replace(DASHES, "-").to_lowercase()
     };
-    let text = as_number(&text).unwrap_or_else(|| text.trim_matches(PUNCTUATION).to_owned());
+    let text =
+        canonical_number(&text).unwrap_or_else(|| text.trim_matches(STRAY_PUNCTUATION).to_owned());
     text.trim_start_matches('0').to_owned()
 }
 
 /// The date in a text like `01-Feb`, `2026-02-01` or `1.2.2026`, which a spreadsheet makes of `1-2`
 /// or `FEB1`.
-pub(super) fn form_of_date(sku: &str) -> Option<Date> {
-    match parts_of_date(sku)?[..] {
+pub(super) fn date_key_of(sku: &str) -> Option<DateKey> {
+    match date_parts(sku)?[..] {
         [first, second] if first.is_month || second.is_month => {
-            Some(date(first.number, second.number))
+            Some(date_key(first.number, second.number))
         }
-        [year, first, second] if year.number > 1900 => Some(date(first.number, second.number)),
-        [first, second, _] => Some(date(first.number, second.number)),
+        [year, first, second] if year.number > 1900 => Some(date_key(first.number, second.number)),
+        [first, second, _] => Some(date_key(first.number, second.number)),
         _ => None,
     }
 }
 
 /// Makes `KÄSE` of `KÃ„SE`.
-fn decoded_again(text: &str) -> Option<String> {
-    MISTAKEN.iter().find_map(|encoding| {
+fn repair_encoding(text: &str) -> Option<String> {
+    MISTAKEN_ENCODINGS.iter().find_map(|encoding| {
         let (bytes, _, is_lossy) = encoding.encode(text);
         let decoded = str::from_utf8(&bytes).ok().filter(|_| !is_lossy)?;
         Some(decoded.to_owned())
@@ -114,7 +115,7 @@ fn decoded_again(text: &str) -> Option<String> {
 
 /// The plain spelling of a number like `+90,750` or `12e3`. Plain digits stay as they are, however
 /// many.
-fn as_number(text: &str) -> Option<String> {
+fn canonical_number(text: &str) -> Option<String> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b"+-.,e".contains(&byte);
     if is_digits(text) || !text.bytes().all(is_part) {
         return None;
@@ -124,14 +125,14 @@ fn as_number(text: &str) -> Option<String> {
 }
 
 #[derive(Clone, Copy)]
-struct Part {
+struct DatePart {
     number: u64,
     /// Whether it was the name of a month.
     is_month: bool,
 }
 
 /// The numbers and months of a short text that has nothing else.
-fn parts_of_date(text: &str) -> Option<Vec<Part>> {
+fn date_parts(text: &str) -> Option<Vec<DatePart>> {
     if text.len() > "September 30, 2026".len() {
         return None;
     }
@@ -140,14 +141,15 @@ fn parts_of_date(text: &str) -> Option<Vec<Part>> {
     for piece in text.split(['-', '/', '.', ',', ' ']) {
         let (name, digits) = piece.split_at(piece.find(char::is_numeric).unwrap_or(piece.len()));
         if !name.is_empty() {
-            let is_it = |starts: &&[&str]| starts.iter().any(|start| name.starts_with(start));
-            parts.push(Part {
-                number: MONTHS.iter().position(is_it)? as u64 + 1,
+            let is_this_month =
+                |starts: &&[&str]| starts.iter().any(|start| name.starts_with(start));
+            parts.push(DatePart {
+                number: MONTH_PREFIXES.iter().position(is_this_month)? as u64 + 1,
                 is_month: true,
             });
         }
         if !digits.is_empty() {
-            parts.push(Part {
+            parts.push(DatePart {
                 number: digits.parse().ok().filter(|number| *number < 2_100)?,
                 is_month: false,
             });
@@ -158,7 +160,7 @@ fn parts_of_date(text: &str) -> Option<Vec<Part>> {
 }
 
 /// A spreadsheet shows `1-2026` as `Jan-26`.
-fn date(first: u64, second: u64) -> Date {
+fn date_key(first: u64, second: u64) -> DateKey {
     let short = |number: u64| if number > 1900 { number % 100 } else { number };
     let mut date = [short(first), short(second)];
     date.sort_unstable();

@@ -1,32 +1,32 @@
 //! Checks that the cells of a row are in their columns.
 
-use super::Cells;
-use crate::files::error::{Problem, shown};
+use super::RowCells;
+use crate::files::error::{Problem, quoted};
 use crate::files::read::columns::Role;
-use crate::files::read::table::Doubt;
+use crate::files::read::table::QuoteIssue;
 
-const BROKEN: &str = "a quote is never closed, or text follows it; double any quote inside a \
+const BROKEN_QUOTES_ERROR: &str = "a quote is never closed, or text follows it; double any quote inside a \
     quoted cell, or add --quotes text if the file does not quote its cells";
 
-const HOLDS_ROWS: &str = "a quoted cell holds whole rows; add --quotes text if its quotes belong \
+const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes text if its quotes belong \
     to the text, or --quotes csv if it is one cell";
 
-const MAY_HOLD_ROWS: &str = "a quoted cell may hold whole rows, which are not read; add --quotes \
+const EMBEDDED_ROWS_WARNING: &str = "a quoted cell may hold whole rows, which are not read; add --quotes \
     text if its quotes belong to the text, or --quotes csv if it is one cell";
 
-const REPAIRED: &str =
+const REPAIRED_QUOTES_WARNING: &str =
     "a quote is not closed or not doubled, so it is read as text; check that the file is complete";
 
-const SHORT: &str = "this value is read as the quantity, but the row has fewer cells than the \
+const SHORT_ROW_WARNING: &str = "this value is read as the quantity, but the row has fewer cells than the \
     header; if the value belongs to another column, add the missing cells";
 
-impl Cells<'_> {
+impl RowCells<'_> {
     /// Rejects a row whose cells are in wrong columns, or may be.
     pub(super) fn check_shape(&self) -> Result<(), Problem> {
-        match self.doubt {
-            Some(Doubt::Broken) => return Err(self.problem_of_row(BROKEN)),
-            Some(Doubt::HoldsRows) => return Err(self.problem_of_row(HOLDS_ROWS)),
-            Some(Doubt::Repaired | Doubt::MayHoldRows) | None => {}
+        match self.quote_issue {
+            Some(QuoteIssue::Broken) => return Err(self.row_problem(BROKEN_QUOTES_ERROR)),
+            Some(QuoteIssue::HoldsRows) => return Err(self.row_problem(EMBEDDED_ROWS_ERROR)),
+            Some(QuoteIssue::Repaired | QuoteIssue::MayHoldRows) | None => {}
         }
         let headers = self.columns.headers();
         let found = self.cells.len();
@@ -37,7 +37,7 @@ impl Cells<'_> {
         let cause = if found > expected {
             format!("expected {expected} cells, found {found}; {quotes}")
         } else if let Some(lacking) = headers.get(found).filter(|_| !self.columns.can_read(found)) {
-            let lacking = shown(lacking);
+            let lacking = quoted(lacking);
             format!(
                 "the row ends before the column {lacking}; add the missing cells, or delete \
                 the row"
@@ -47,25 +47,27 @@ impl Cells<'_> {
         } else {
             return Ok(());
         };
-        Err(self.problem_of_row(cause))
+        Err(self.row_problem(cause))
     }
 
     /// The warning for a row that is read although its shape is unusual.
-    pub(super) fn doubtful_shape(&self) -> Option<Problem> {
-        let cause = match self.doubt {
-            Some(Doubt::Repaired) => REPAIRED,
-            Some(Doubt::MayHoldRows) => MAY_HOLD_ROWS,
-            _ if !self.columns.is_complete(self.cells.len()) => return Some(self.short_row()),
+    pub(super) fn shape_warning(&self) -> Option<Problem> {
+        let cause = match self.quote_issue {
+            Some(QuoteIssue::Repaired) => REPAIRED_QUOTES_WARNING,
+            Some(QuoteIssue::MayHoldRows) => EMBEDDED_ROWS_WARNING,
+            _ if !self.columns.is_complete(self.cells.len()) => {
+                return Some(self.short_row_warning());
+            }
             _ => return None,
         };
-        Some(self.problem_of_row(cause))
+        Some(self.row_problem(cause))
     }
 
     /// Shows the cell that a new record would get its stock from.
-    fn short_row(&self) -> Problem {
+    fn short_row_warning(&self) -> Problem {
         let quantity = self.position(Role::Quantity);
         let is_uncounted = self.text(quantity).is_empty();
         let expected = self.position(Role::Expected).filter(|_| is_uncounted);
-        self.problem(expected.or(quantity), SHORT)
+        self.problem(expected.or(quantity), SHORT_ROW_WARNING)
     }
 }

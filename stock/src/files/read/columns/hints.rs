@@ -4,18 +4,19 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use super::headers::{
-    AVAILABLE, COUNTS, FALLBACK_LEVELS, LEVELS, ONLY_OF_EXPORT, OTHER_IDS, OTHER_NAMES, TRACKERS,
-    arrival_rank, may_have_units,
+    AVAILABLE_HEADERS, COUNT_HEADERS, EXPORT_ONLY_HEADERS, FALLBACK_LEVEL_HEADERS,
+    FOREIGN_ID_HEADERS, LEVEL_HEADERS, SKU_SUBSTITUTE_HEADERS, TRACKER_HEADERS, arrival_rank,
+    may_have_units,
 };
-use super::{AVAILABLE_UNITS, Columns, Role, Work};
-use crate::files::error::{argument, shown};
+use super::{AVAILABLE_COLUMN_NAME, Columns, ImportMode, Role};
+use crate::files::error::{quoted, shell_argument};
 
 /// How many columns a message offers for the quantity.
-const OFFERED: usize = 6;
+const MAX_SUGGESTED_COLUMNS: usize = 6;
 
 /// Follows the advice to name the column of quantities. An unknown header, such as `received`, may
 /// mean a delivery.
-const SETS_COUNTS: &str =
+const DELIVERY_HINT: &str =
     "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
 impl Columns {
@@ -26,7 +27,7 @@ impl Columns {
         let header = self.headers[position]
             .replace("\r\n", " ")
             .replace('\n', " ");
-        let value = argument(&format!("{}={header}", role.name()))?;
+        let value = shell_argument(&format!("{}={header}", role.name()))?;
         Some(format!("--column {value}"))
     }
 
@@ -42,50 +43,50 @@ impl Columns {
 
     /// Says how to read only the available units. `None` if no column can have them.
     pub(crate) fn advice_for_available_units(&self) -> Option<String> {
-        if let Some(&position) = self.with_header(AVAILABLE).first() {
+        if let Some(&position) = self.unassigned_with_header(AVAILABLE_HEADERS).first() {
             let flag = self.flag(Role::Quantity, position)?;
             return Some(format!("read only the available units with {flag}"));
         }
         // No header is known to mean "available units". The column that is read as the quantity may
         // hold them, but only the user can tell. Suggest that column, unless its header is known to
         // mean the total stock.
-        let is_known = [COUNTS, LEVELS, FALLBACK_LEVELS]
+        let is_known = [COUNT_HEADERS, LEVEL_HEADERS, FALLBACK_LEVEL_HEADERS]
             .iter()
             .any(|headers| self.quantity_is_one_of(headers));
         let header = &self.headers[self.position(Role::Quantity).filter(|_| !is_known)?];
-        let value = argument(&format!("{AVAILABLE_UNITS}={header}"));
-        let value = value.unwrap_or_else(|| format!("{AVAILABLE_UNITS}=HEADER"));
+        let value = shell_argument(&format!("{AVAILABLE_COLUMN_NAME}={header}"));
+        let value = value.unwrap_or_else(|| format!("{AVAILABLE_COLUMN_NAME}=HEADER"));
         Some(format!(
             "if {} has only the available units, use --column {value}",
-            shown(header)
+            quoted(header)
         ))
     }
 
     /// Whether the file has a header that only `stock export` writes.
     pub(crate) fn is_surely_export(&self) -> bool {
-        self.has(ONLY_OF_EXPORT)
+        self.has_any_header(EXPORT_ONLY_HEADERS)
     }
 
     /// The columns that may name an article, each with the role that it would get. Ids come first.
     /// A delivery has none, because its `ID` is the supplier's, or the number of a line.
-    pub(crate) fn other_names(&self) -> impl Iterator<Item = (Role, usize)> {
+    pub(crate) fn identifier_columns(&self) -> impl Iterator<Item = (Role, usize)> {
         let with_role = |role, headers| {
-            let positions = self.with_header(headers).into_iter();
+            let positions = self.unassigned_with_header(headers).into_iter();
             positions.map(move |position| (role, position))
         };
-        with_role(Role::VariantId, OTHER_IDS)
-            .chain(with_role(Role::Sku, OTHER_NAMES))
-            .filter(|_| self.work != Work::Delivery)
+        with_role(Role::VariantId, FOREIGN_ID_HEADERS)
+            .chain(with_role(Role::Sku, SKU_SUBSTITUTE_HEADERS))
+            .filter(|_| self.mode != ImportMode::Delivery)
     }
 
     /// For a delivery, adds the advice to ignore this column of ids, which is probably the
     /// supplier's.
-    pub(crate) fn about_ids(&self, role: Role, cause: impl Display) -> String {
+    pub(crate) fn with_supplier_id_advice(&self, role: Role, cause: impl Display) -> String {
         let can_be_ignored = match role {
             Role::VariantId => self.position(Role::Sku).is_some(),
             role => role == Role::ProductId,
         };
-        if self.work != Work::Delivery || !can_be_ignored || self.position(role).is_none() {
+        if self.mode != ImportMode::Delivery || !can_be_ignored || self.position(role).is_none() {
             return cause.to_string();
         }
         let name = role.name();
@@ -93,7 +94,7 @@ impl Columns {
     }
 
     /// The columns without a role whose headers speak of units that have arrived, the surest first.
-    pub(in crate::files::read) fn arrivals(&self) -> Vec<usize> {
+    pub(in crate::files::read) fn arrival_columns(&self) -> Vec<usize> {
         let unread = (0..self.headers.len()).filter(|at| !self.positions.contains(&Some(*at)));
         let ranked = unread.filter_map(|at| Some((arrival_rank(&self.headers[at])?, at)));
         let ranked = BTreeSet::from_iter(ranked).into_iter();
@@ -105,20 +106,20 @@ impl Columns {
         format!(
             "if {} has the units that this delivery adds, use {}. If it holds something else, \
              such as a date or a running total, name another column",
-            shown(&self.headers[position]),
+            quoted(&self.headers[position]),
             self.flag_or_placeholder(Role::Quantity, position)
         )
     }
 
     /// The warning for a delivery whose quantity was recognized by a header such as `Stock`. Of the
     /// recognized headers, only `Quantity` and `Qty` do not mean a stock level.
-    pub(in crate::files::read) fn warning_about_level(&self) -> Option<String> {
+    pub(in crate::files::read) fn stock_level_warning(&self) -> Option<String> {
         let position = self.position(Role::Quantity)?;
         (!self.quantity_is_one_of(&["quantity", "qty"])).then(|| {
             format!(
                 "{} usually means a stock level, but this delivery adds it to the stock. Name the \
                  units that have arrived with --column quantity=HEADER, even if they are in this column",
-                shown(&self.headers[position])
+                quoted(&self.headers[position])
             )
         })
     }
@@ -126,40 +127,45 @@ impl Columns {
     /// What to do about a file without a column of quantities. A delivery is offered no stock
     /// level.
     pub(super) fn advice_for_quantities(&self) -> String {
-        match self.work {
-            Work::Delivery => match self.arrivals().first() {
+        match self.mode {
+            ImportMode::Delivery => match self.arrival_columns().first() {
                 Some(&position) => self.advice_for_arrival(position),
                 None => "name the units that have arrived with --column quantity=HEADER".into(),
             },
-            Work::Regrouping => format!("use {} or --column product_id=HEADER", self.offers()),
-            Work::Count if self.position(Role::ProductId).is_some() => format!(
-                "use {}, or --regroup to change only products. {SETS_COUNTS}",
-                self.offers()
+            ImportMode::Regrouping => format!(
+                "use {} or --column product_id=HEADER",
+                self.suggested_quantity_flags()
             ),
-            Work::Count => format!("use {}. {SETS_COUNTS}", self.offers()),
+            ImportMode::Count if self.position(Role::ProductId).is_some() => format!(
+                "use {}, or --regroup to change only products. {DELIVERY_HINT}",
+                self.suggested_quantity_flags()
+            ),
+            ImportMode::Count => {
+                format!("use {}. {DELIVERY_HINT}", self.suggested_quantity_flags())
+            }
         }
     }
 
     /// The flags for the columns that may have stock levels.
-    fn offers(&self) -> String {
+    fn suggested_quantity_flags(&self) -> String {
         let likely = (0..self.headers.len()).filter(|at| may_have_units(&self.headers[*at]));
         let flags = likely.filter_map(|position| self.flag(Role::Quantity, position));
-        let flags: Vec<_> = flags.take(OFFERED).collect();
+        let flags: Vec<_> = flags.take(MAX_SUGGESTED_COLUMNS).collect();
         if flags.is_empty() {
             return "--column quantity=HEADER".into();
         }
         flags.join(" or ")
     }
 
-    pub(super) fn find_on_hand(&self) -> Option<usize> {
-        if self.quantity_is_one_of(COUNTS) || self.quantity_is_one_of(LEVELS) {
+    pub(super) fn find_on_hand_column(&self) -> Option<usize> {
+        if self.quantity_is_one_of(COUNT_HEADERS) || self.quantity_is_one_of(LEVEL_HEADERS) {
             return None;
         }
-        self.with_header(LEVELS).first().copied()
+        self.unassigned_with_header(LEVEL_HEADERS).first().copied()
     }
 
-    pub(super) fn find_tracker(&self) -> Option<(usize, &'static str)> {
-        let find = |&(header, no)| Some((*self.with_header(&[header]).first()?, no));
-        TRACKERS.iter().find_map(find)
+    pub(super) fn find_tracker_column(&self) -> Option<(usize, &'static str)> {
+        let find = |&(header, no)| Some((*self.unassigned_with_header(&[header]).first()?, no));
+        TRACKER_HEADERS.iter().find_map(find)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use super::{AVAILABLE_UNITS, Role};
+use super::{AVAILABLE_COLUMN_NAME, Role};
 
 /// A column that the user names: `quantity=Bestand`. Without a header, no column has this role.
 #[derive(Debug, Clone)]
@@ -19,10 +19,10 @@ impl NamedColumn {
     }
 
     /// Its name in `--column`, if only a count can have such a column.
-    pub(crate) fn of_count_only(&self) -> Option<&'static str> {
+    pub(crate) fn count_only_name(&self) -> Option<&'static str> {
         match self.role {
             _ if self.header.is_empty() => None,
-            Role::Quantity if self.is_available => Some(AVAILABLE_UNITS),
+            Role::Quantity if self.is_available => Some(AVAILABLE_COLUMN_NAME),
             Role::Expected => Some(self.role.name()),
             _ => None,
         }
@@ -34,7 +34,7 @@ impl FromStr for NamedColumn {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let named = text.split_once('=').and_then(|(name, header)| {
-            let is_available = name.trim().eq_ignore_ascii_case(AVAILABLE_UNITS);
+            let is_available = name.trim().eq_ignore_ascii_case(AVAILABLE_COLUMN_NAME);
             let is_meant = |role: &Role| role.name().eq_ignore_ascii_case(name.trim());
             let role = Role::ALL.into_iter().find(is_meant);
             Some(Self {
@@ -45,7 +45,7 @@ impl FromStr for NamedColumn {
         });
         named.ok_or_else(|| {
             let names = Role::ALL.map(Role::name).join(", ");
-            format!("expected NAME=HEADER, where NAME is one of {names}, {AVAILABLE_UNITS}")
+            format!("expected NAME=HEADER, where NAME is one of {names}, {AVAILABLE_COLUMN_NAME}")
         })
     }
 }

@@ -1,27 +1,29 @@
 //! The columns that an import does not read. It names them, because one of them may change what the
 //! quantities mean.
 
-use super::headers::{PLACES, is_shortfall, may_name_places, mentions_units};
+use super::headers::{LOCATION_HEADERS, is_shortfall, may_name_locations, mentions_units};
 use super::{Columns, Role};
-use crate::files::error::shown;
+use crate::files::error::quoted;
 use crate::files::read::quantity_words::may_be_units;
 
 /// How many unread columns are listed, unless more of them may get a warning.
-const MAX_LISTED: usize = 10;
+const MAX_LISTED_COLUMNS: usize = 10;
 
 /// How many columns are checked for each kind of warning.
-const MAX_CHECKED: usize = 20;
+const MAX_CHECKED_COLUMNS: usize = 20;
 
 impl Columns {
     /// Lists the unread columns, starting with all that may get a warning, and then those that may
     /// have quantities. `None` if there are none.
     pub(crate) fn list_unread(&self) -> Option<String> {
-        let mut listed = [&self.unread_places[..], &self.shortfalls].concat();
-        let mut others = Vec::from_iter(self.unread().filter(|at| !listed.contains(at)));
+        let mut listed = [&self.unread_locations[..], &self.shortfalls].concat();
+        let mut others = Vec::from_iter(self.unread_positions().filter(|at| !listed.contains(at)));
         others.sort_by_cached_key(|at| !mentions_units(&self.headers[*at]));
-        let room = MAX_LISTED.saturating_sub(listed.len()).min(others.len());
+        let room = MAX_LISTED_COLUMNS
+            .saturating_sub(listed.len())
+            .min(others.len());
         listed.extend(&others[..room]);
-        let headers = Vec::from_iter(listed.iter().map(|at| shown(&self.headers[*at])));
+        let headers = Vec::from_iter(listed.iter().map(|at| quoted(&self.headers[*at])));
         let list = match others.len() - room {
             0 => headers.join(", "),
             left_out => format!("{} and {left_out} more", headers.join(", ")),
@@ -31,12 +33,13 @@ impl Columns {
 
     /// Whether this header certainly means a warehouse, unlike `Store` or `Ship To`.
     pub(in crate::files::read) fn surely_has_warehouses(&self, position: usize) -> bool {
-        PLACES.contains(&self.simplified[position].as_str())
+        LOCATION_HEADERS.contains(&self.simplified[position].as_str())
     }
 
-    /// Whether a cell in one of the columns of [`find_places`](Self::find_places) names a place.
-    /// With `--column available=`, a column such as `Depot` may have another location's units.
-    pub(in crate::files::read) fn is_place(&self, position: usize, cell: &str) -> bool {
+    /// Whether a cell in one of the columns of
+    /// [`find_location_columns`](Self::find_location_columns) names a place. With `--column
+    /// available=`, a column such as `Depot` may have another location's units.
+    pub(in crate::files::read) fn is_location(&self, position: usize, cell: &str) -> bool {
         if self.surely_has_warehouses(position) {
             return !cell.is_empty();
         }
@@ -45,25 +48,25 @@ impl Columns {
     }
 
     /// The unread columns that may have warehouses, the certain ones first.
-    pub(super) fn find_places(&self) -> Vec<usize> {
+    pub(super) fn find_location_columns(&self) -> Vec<usize> {
         let is_likely =
-            |at: &usize| !self.surely_has_warehouses(*at) && may_name_places(&self.headers[*at]);
-        let certain = self.with_header(PLACES).into_iter();
-        let all = certain.chain(self.unread().filter(is_likely));
-        all.take(MAX_CHECKED).collect()
+            |at: &usize| !self.surely_has_warehouses(*at) && may_name_locations(&self.headers[*at]);
+        let certain = self.unassigned_with_header(LOCATION_HEADERS).into_iter();
+        let all = certain.chain(self.unread_positions().filter(is_likely));
+        all.take(MAX_CHECKED_COLUMNS).collect()
     }
 
     /// The unread columns of a delivery that count units which its quantity may wrongly include.
-    pub(super) fn find_shortfalls(&self) -> Vec<usize> {
+    pub(super) fn find_shortfall_columns(&self) -> Vec<usize> {
         let position = self.position(Role::Quantity);
         let quantity = position.map_or("", |at| &self.headers[at]);
         let found = self
-            .unread()
+            .unread_positions()
             .filter(|at| is_shortfall(&self.headers[*at], quantity));
-        found.take(MAX_CHECKED).collect()
+        found.take(MAX_CHECKED_COLUMNS).collect()
     }
 
-    fn unread(&self) -> impl Iterator<Item = usize> {
+    fn unread_positions(&self) -> impl Iterator<Item = usize> {
         let is_read =
             |at: usize| self.positions.contains(&Some(at)) || self.committed.contains(&at);
         (0..self.headers.len()).filter(move |at| !self.headers[*at].is_empty() && !is_read(*at))

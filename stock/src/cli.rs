@@ -1,4 +1,4 @@
-//! The command `stock`.
+//! The `stock` command line: parses the arguments and runs a subcommand.
 
 // Forbid `println!` and `eprintln!`, because they panic on a closed pipe. Commands print through
 // the module `output`.
@@ -31,26 +31,25 @@ use crate::settings::{
     ServiceSettings, Settings, SettingsError, Tokens, without_unusable_variables,
 };
 
-/// The default log filter. sqlx would warn of every wait for a busy row.
+/// Silences sqlx's warnings, because it would warn every time a query waits for a busy row.
 const DEFAULT_LOG_FILTER: &str = "warn,sqlx=error,redlock=error";
 
-/// The default log filter of the demo, which itself reports the failures of lock nodes and
-/// instances.
+/// Hides warnings about failed lock nodes and instances, because the demo reports those itself.
 const DEMO_LOG_FILTER: &str =
     "warn,sqlx=error,redlock=error,stock::engine=error,stock::forwarding=error";
 
-/// The default log filter of a service. It leaves out single requests.
+/// The default filter for `stock serve`, which does not log individual requests.
 const SERVICE_LOG_FILTER: &str = "info,sqlx=error,redlock=warn,stock::service::layers=warn";
 
 /// Exit status for an invalid setting, the same as for an unknown flag.
 const USAGE_EXIT_STATUS: u8 = 2;
 
-/// What replaces a configuration file.
+/// Tells users who pass a configuration file what to do instead.
 const CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as a variable \
     or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the settings, \
     run `stock config` without STOCK_CONFIG and --config";
 
-/// The end of `stock --help`.
+/// Printed at the end of `stock --help`.
 const EXIT_STATUS_HELP: &str = "\
 Exit status:
   0  success
@@ -114,7 +113,6 @@ struct Show {
 }
 
 impl Command {
-    /// The settings of the command.
     fn settings(&self) -> Settings {
         match self {
             Self::Serve(serve) => serve.settings.base.clone(),
@@ -139,7 +137,7 @@ impl Command {
         }
     }
 
-    /// All settings of the service, if the command takes them.
+    /// Returns the full service settings, for the commands that accept them.
     fn service_settings(&self) -> Option<&ServiceSettings> {
         match self {
             Self::Serve(serve) => Some(&serve.settings),
@@ -173,8 +171,9 @@ pub async fn main() -> ExitCode {
     }
 }
 
-/// The variable or flag that names a configuration file, as the first release had it. If it were
-/// ignored, the service would start on an empty database and without its token.
+/// Returns the name of the flag or variable if the user passed a configuration file, which the
+/// first release supported. Silently ignoring the file would start the service on an empty database
+/// and without its token.
 fn config_file_option() -> Option<&'static str> {
     let is_flag = |word: &str| word == "--config" || word.starts_with("--config=");
     if std::env::args_os().any(|word| is_flag(&word.to_string_lossy())) {
@@ -184,7 +183,7 @@ fn config_file_option() -> Option<&'static str> {
     file.map(|_| "STOCK_CONFIG")
 }
 
-/// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs
+/// Prints the error in clap's format and exits. Masks any argument that might be a token or a URL
 /// with a password.
 fn exit_with_usage_error(error: &clap::Error) -> ! {
     if let Some(message) = line_ends::explain_carriage_return(&Cli::command(), error) {

@@ -171,7 +171,7 @@ async fn invalidate_cursors(settings: &Settings) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Loads the records through a cache that exists only for this command.
+/// Loads the records into the shared Redis by reading them through a temporary cache.
 async fn warm_cache(
     settings: &Settings,
     address: &RedisAddress,

@@ -1,4 +1,4 @@
-//! `stock check`: says whether the stock is consistent.
+//! `stock check`: checks that each record agrees with its log and holds.
 
 use std::process::ExitCode;
 
@@ -63,7 +63,8 @@ async fn check_with_progress(url: &DatabaseUrl) -> anyhow::Result<Summary> {
     checked
 }
 
-/// The bar is hidden unless standard error is a terminal.
+/// Prints an event or updates the progress bar, which is only visible if standard error is a
+/// terminal.
 fn show_event(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
     let text = match event {
         Event::Read { what, rows } => {

@@ -1,4 +1,4 @@
-//! An inventory for a command that runs beside the instances of the service.
+//! Opens an [`Inventory`] for commands that run alongside the service's instances.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Settings};
 use crate::store::DatabaseUrl;
 
-/// The flags of the settings that such a command uses.
+/// The flag prefixes of the settings that these commands use, and show in their help.
 pub(super) const FLAG_PREFIXES: &[&str] = &[
     "database-url",
     "database-password",
@@ -22,8 +22,8 @@ pub(super) const FLAG_PREFIXES: &[&str] = &[
 /// How long a command waits for the shared cache to respond.
 pub(super) const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Like [`open`], for a command that only reads: tables of an older version are rejected, not
-/// migrated.
+/// Like [`open`], but for read-only commands. Fails if the tables are from an older version,
+/// instead of migrating them.
 pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Inventory> {
     let config = Config {
         migrates: false,
@@ -33,8 +33,8 @@ pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Invent
     open_with(&config).await
 }
 
-/// Opens the inventory, and waits until the database has the orders that were acknowledged so far.
-/// Expired holds and old log entries are left to the instances.
+/// Opens the inventory, and waits until all orders acknowledged so far have reached the database.
+/// Expiring holds and pruning the log are left to the service's instances.
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
     open_with(&command_config(settings)?).await
 }
@@ -62,8 +62,8 @@ async fn open_with(config: &Config) -> anyhow::Result<Inventory> {
     Ok(inventory)
 }
 
-/// Waits until the shared Redis has told the instances of all changes so far. False if it does not
-/// respond.
+/// Waits until the shared Redis has notified the instances of all changes so far. Returns `false`
+/// if Redis does not respond.
 pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
     match inventory.instance().cache() {
         Some(cache) => cache.flush(CACHE_TIMEOUT).await,
@@ -71,14 +71,15 @@ pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
     }
 }
 
-/// Waits until instances without a shared Redis have dropped the records that they had cached.
+/// Without a shared Redis, instances are not notified of changes, so this waits until their cached
+/// records have expired.
 pub(super) async fn wait_for_cache_expiry(settings: &Settings) {
     if settings.redis_host.is_none() {
         tokio::time::sleep(cache::Settings::default().blind).await;
     }
 }
 
-/// The SQLite file of these settings, if it does not exist.
+/// Returns the path of the configured SQLite file if that file does not exist.
 pub(super) fn missing_sqlite_file(settings: &Settings) -> anyhow::Result<Option<PathBuf>> {
     Ok(match settings.database()? {
         DatabaseUrl::Sqlite(file) if matches!(file.path.try_exists(), Ok(false)) => Some(file.path),

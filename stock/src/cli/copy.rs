@@ -74,7 +74,8 @@ impl CopyDatabase {
     }
 }
 
-/// The bar is hidden unless standard error is a terminal.
+/// Prints a step or updates the progress bar, which is only visible if standard error is a
+/// terminal.
 fn show_progress(progress: Progress<'_>, bar: &ProgressBar) {
     let start_step = |step: &'static str, rows: u64| {
         bar.set_length(rows);

@@ -16,7 +16,6 @@ use super::output::{eprint_line, say};
 use crate::pinned_tls;
 use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
-/// The longest response that is read.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
 /// Checks whether the service on this machine is ready.
@@ -56,7 +55,8 @@ impl Health {
     }
 }
 
-/// The address at which this machine reaches an instance that is bound to `bind`.
+/// Returns the address to connect to for a local instance bound to `bind`. A wildcard address
+/// becomes localhost.
 fn local_address(bind: SocketAddr) -> SocketAddr {
     let ip = match bind.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
@@ -66,7 +66,7 @@ fn local_address(bind: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, bind.port())
 }
 
-/// Whether the status was a success, and the body.
+/// Requests `path`, and returns whether the status was 2xx, along with the response body.
 async fn probe(
     address: SocketAddr,
     tls: Option<&TlsFiles>,

@@ -123,7 +123,7 @@ impl Import {
         Ok(ExitCode::from(u8::from(screen.has_problems(&survey))))
     }
 
-    /// Applies batch after batch. A signal stops it between two of them.
+    /// Applies the batches one at a time. A signal stops the import only between batches.
     async fn apply_all(
         &self,
         inventory: &Inventory,
@@ -166,7 +166,7 @@ impl Import {
     }
 }
 
-/// Runs a step that changes nothing, until a signal comes.
+/// Runs a read-only step, and cancels it if a signal arrives.
 async fn unless_interrupted<T>(
     signals: &mut Signals,
     step: impl Future<Output = anyhow::Result<T>>,

@@ -1,10 +1,11 @@
-//! Explains what goes wrong with variables from a file that has the line ends of Windows. It shows
-//! no value, because some are passwords.
+//! Reports variables that end with a carriage return because they came from a file with Windows
+//! line endings. The messages never show the value, which may be a password.
 
 use clap::Command;
 use clap::error::{ContextKind, ErrorKind};
 
-/// Any text is valid for these variables, so a carriage return becomes a part of the value.
+/// These variables accept any text, so a trailing carriage return silently becomes part of the
+/// value.
 const FREE_TEXT_VARIABLES: [&str; 5] = [
     "DATABASE_PASSWORD",
     "REDIS_HOST",
@@ -13,7 +14,7 @@ const FREE_TEXT_VARIABLES: [&str; 5] = [
     "STOCK_TLS_KEY",
 ];
 
-/// Warns of variables that are used with their carriage return.
+/// Logs a warning for each free-text variable that ends with a carriage return.
 pub(super) fn warn_about_carriage_returns() {
     for message in FREE_TEXT_VARIABLES
         .into_iter()
@@ -23,8 +24,8 @@ pub(super) fn warn_about_carriage_returns() {
     }
 }
 
-/// A better message for a value that clap has rejected, if its variable ends with a carriage
-/// return.
+/// Returns a clearer message than clap's if the rejected value came from a variable that ends with
+/// a carriage return.
 pub(super) fn explain_carriage_return(program: &Command, error: &clap::Error) -> Option<String> {
     if error.kind() != ErrorKind::ValueValidation {
         return None;

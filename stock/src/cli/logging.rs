@@ -1,5 +1,5 @@
-//! Standard error: the log, and the errors that end the program. With `STOCK_LOG_FORMAT=json`, each
-//! line is JSON.
+//! Writes log lines and fatal errors to standard error. With `STOCK_LOG_FORMAT=json`, each line is
+//! JSON.
 
 use std::io::IsTerminal as _;
 use std::time::SystemTime;
@@ -11,7 +11,7 @@ use tracing_subscriber::prelude::*;
 use super::output::eprint_line;
 use crate::settings::{LogFormat, Settings, SettingsError};
 
-/// Starts the log. `default` is the filter without `RUST_LOG`.
+/// Sets up logging. `default` is the filter to use if `RUST_LOG` is not set.
 pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsError> {
     // Strip the carriage return that a file from Windows leaves. Otherwise the parser reads a level
     // such as `info` as the name of a log target.
@@ -44,7 +44,7 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
     Ok(())
 }
 
-/// Prints an error in the format of the log. The log's filter does not apply.
+/// Prints an error in the configured log format, bypassing the log filter.
 pub(super) fn report_error(message: &str) {
     if !is_json() {
         eprint_line(format_args!("stock: {message}"));
@@ -59,8 +59,8 @@ pub(super) fn report_error(message: &str) {
     eprint_line(line);
 }
 
-/// Whether the log is JSON. This reads the flag and the variable itself, because the error may be
-/// that the settings cannot be parsed.
+/// Whether the log format is JSON. Reads the flag and the variable directly, because the error to
+/// report may be that the settings failed to parse.
 pub(super) fn is_json() -> bool {
     let words: Vec<_> = std::env::args_os()
         .map(|word| word.to_string_lossy().into_owned())

@@ -1,11 +1,13 @@
-//! Prints lines. A closed pipe is no error, because a reader such as `head` may have seen enough.
+//! Prints the output of commands. A closed pipe is not an error, because a reader such as `head`
+//! closes it once it has seen enough.
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
 
 use anyhow::Context as _;
 
-/// Prints a result on standard output, with one write. Fails if a file cannot take it.
+/// Prints a line to standard output in a single write. Fails on any write error other than a closed
+/// pipe, such as a full disk.
 pub(super) fn say(line: impl Display) -> anyhow::Result<()> {
     match io::stdout().write_all(format!("{line}\n").as_bytes()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
@@ -13,7 +15,7 @@ pub(super) fn say(line: impl Display) -> anyhow::Result<()> {
     }
 }
 
-/// Prints on standard error. If that fails, there is no place to report it.
+/// Prints a line to standard error. A failure is ignored, because there is nowhere to report it.
 pub(super) fn eprint_line(line: impl Display) {
     let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }

@@ -1,4 +1,5 @@
-//! The commands for resident records: comparison with the database, and release from Redis.
+//! `stock reconcile` and `stock residents`: compare resident records with the database, list them,
+//! and move them out of Redis.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use crate::store::PageSize;
 pub(super) const FLAG_PREFIXES: &[&str] =
     &["database", "migrate", "no-migrate", "redlock", "redis"];
 
-/// Time limit for writing the remaining orders.
+/// How long to wait for the remaining orders to be written from Redis to the database.
 const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
@@ -67,7 +68,6 @@ pub(crate) enum Residents {
 }
 
 impl Residents {
-    /// The settings of the command.
     pub(crate) fn settings(&self) -> &Settings {
         let (Self::List { settings } | Self::Release { settings, .. }) = self;
         settings
@@ -175,7 +175,7 @@ async fn print_rejected_orders(resident: &Resident) -> anyhow::Result<usize> {
     Ok(refused.len())
 }
 
-/// What is wrong with a record.
+/// Describes how Redis and the database disagree about a record.
 fn describe_difference(state: &Reconciliation) -> String {
     let units = |levels: StockLevels| {
         format!(
@@ -223,7 +223,8 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
     Ok(ExitCode::SUCCESS)
 }
 
-/// Fails if another Redis may have waiting orders of one of these records.
+/// Fails if one of these records may be resident in a different Redis, which could still hold
+/// waiting orders for it.
 async fn ensure_in_redis(resident: &Resident, keys: &[StockKey]) -> anyhow::Result<()> {
     for &key in keys {
         let is_elsewhere = resident.is_elsewhere(key).await;
@@ -237,7 +238,7 @@ async fn ensure_in_redis(resident: &Resident, keys: &[StockKey]) -> anyhow::Resu
     Ok(())
 }
 
-/// All resident records, as the database has them.
+/// Reads all resident records from the database.
 async fn all_residents(instance: &Instance) -> anyhow::Result<Vec<StockRecord>> {
     let mut records = Vec::new();
     let mut after = None;

@@ -31,7 +31,7 @@ pub(crate) struct Serve {
     pub(crate) settings: ServiceSettings,
 }
 
-/// Serves until a signal comes.
+/// Runs the service until it receives a shutdown signal.
 pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode> {
     let mut signals = Signals::listen()?;
     // Install the metrics recorder first, because metrics that are reported earlier are lost.

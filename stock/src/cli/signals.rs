@@ -1,15 +1,15 @@
-//! The signals that end a program.
+//! Listens for shutdown signals.
 
 use std::io;
 
-/// Listens to signals from its creation on.
+/// Receives the shutdown signals that arrive after it is created.
 #[derive(Debug)]
 pub(crate) struct Signals {
     #[cfg(unix)]
     interrupt: tokio::signal::unix::Signal,
     #[cfg(unix)]
     terminate: tokio::signal::unix::Signal,
-    /// `None` if SIGHUP was ignored at the start, and after the first signal.
+    /// `None` if SIGHUP was ignored at startup, or once any signal has arrived.
     #[cfg(unix)]
     hangup: Option<tokio::signal::unix::Signal>,
 }
@@ -26,8 +26,9 @@ impl Signals {
         })
     }
 
-    /// Resolves when a signal comes. True for SIGTERM and SIGHUP, which process managers send.
-    /// After Ctrl-C, a person does not want to wait for `STOCK_DRAIN`.
+    /// Waits for the next signal, and returns whether the service should drain first. That is true
+    /// for SIGTERM and SIGHUP, which process managers send, but not for Ctrl-C, because a person
+    /// does not want to wait for `STOCK_DRAIN`.
     ///
     /// SIGHUP counts only as the first signal. A closed terminal can send it twice, and systemd can
     /// send it right after SIGTERM. Neither must cut the shutdown short.
@@ -47,8 +48,8 @@ impl Signals {
     }
 }
 
-/// Whether SIGHUP is known not to be ignored, as it is under `nohup`. Only Linux tells that without
-/// unsafe code.
+/// Returns `false` if SIGHUP is ignored, as it is under `nohup`, or if we cannot tell. Only Linux
+/// lets us find out without unsafe code.
 #[cfg(unix)]
 fn hangup_would_kill() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -65,7 +66,7 @@ impl Signals {
         Ok(Self {})
     }
 
-    /// Resolves when a signal comes.
+    /// Waits for Ctrl-C.
     pub(crate) async fn next(&mut self) -> bool {
         if tokio::signal::ctrl_c().await.is_err() {
             std::future::pending::<()>().await;

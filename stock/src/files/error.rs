@@ -1,8 +1,8 @@
-//! What can be wrong with a whole file, and with one of its rows.
+//! Errors that affect a whole file, and problems with individual rows.
 
 use std::{fmt, io};
 
-/// How many characters of a cell a message repeats.
+/// A cell that is quoted in a message is cut off after this many characters.
 const MAX_QUOTED_CHARS: usize = 130;
 
 /// Why a file cannot be read to its end.
@@ -32,7 +32,8 @@ pub(crate) enum FileError {
     NoProductColumn { line: u64 },
     #[error("--column {0}= is for a stock count; with --add, use only --column quantity=HEADER")]
     CountOnlyColumn(&'static str),
-    /// A second import could not move the units of a delivery to the right warehouse.
+    /// A delivery has a warehouse column that is not read. This is an error rather than a warning,
+    /// because a second import could not move the units to the right warehouse.
     #[error("{0}")]
     UnreadLocations(String),
     #[error("line {line}: {cause}")]
@@ -42,7 +43,7 @@ pub(crate) enum FileError {
 /// A message about one row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Problem {
-    /// The line of the file in which the row begins, counted from 1.
+    /// The 1-based number of the line on which the row starts.
     pub(crate) line: u64,
     /// The header of the column. `None` if the message concerns the whole row.
     pub(crate) column: Option<String>,
@@ -52,8 +53,8 @@ pub(crate) struct Problem {
     pub(crate) topic: Option<Topic>,
 }
 
-/// What warnings have in common although each cause names another record or line. Many warnings
-/// with one topic share a message.
+/// Groups warnings of the same kind whose texts differ because each mentions a different record or
+/// line. If a topic has many warnings, they are merged into one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Topic {
     SimilarRow,
@@ -82,8 +83,8 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Quotes text of a file for a message: shortened, and without characters that control a terminal
-/// or cannot be seen.
+/// Wraps text from a file in backticks for use in a message. Truncates long text, and escapes
+/// control characters and invisible ones.
 pub(crate) fn quoted(text: &str) -> String {
     let mut quoted = String::from("`");
     for character in text.chars().take(MAX_QUOTED_CHARS) {
@@ -98,7 +99,8 @@ pub(crate) fn quoted(text: &str) -> String {
     quoted + "`"
 }
 
-/// The value of a flag as a shell takes it. `None` if that would need escapes.
+/// Quotes a flag's value so that it can be pasted into a shell. Returns `None` if the value would
+/// need escaping.
 pub(crate) fn shell_argument(value: &str) -> Option<String> {
     let is_plain = |character: char| character.is_alphanumeric() || "-_.=".contains(character);
     if value.starts_with('-') || value.contains('\'') || quoted(value) != format!("`{value}`") {

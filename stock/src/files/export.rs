@@ -1,4 +1,4 @@
-//! Writes all records as CSV, with an empty column for a stock take.
+//! Writes all records as CSV, with an empty `counted` column to fill in during a stock count.
 
 use std::io::Write;
 

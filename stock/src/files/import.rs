@@ -1,10 +1,11 @@
 //! Applies the rows of a file to the inventory.
 //!
-//! An import compares its file with the inventory twice, in batches that `batches` looks up. The
-//! first pass, `survey`, finds what a row alone does not show: invalid rows further down,
-//! `repeats`, `lookalikes` and `absent` records. The second pass, [`Import`], makes the `plan` of
-//! each row and adds `warnings`, and `writer` applies the plans. Absent records come last. The
-//! plans of a `delivery` add their units, unless their records are `incomplete`.
+//! An import makes two passes over the file, and in both, `batches` looks up the rows in the
+//! inventory. The first pass, `survey`, finds what no single row can show: invalid rows further
+//! down, repeated rows (`repeats`), similar SKUs (`lookalikes`) and records that are absent from
+//! the file. The second pass, [`Import`], builds a `plan` for each row and adds `warnings`, and
+//! then `writer` applies the plans. Absent records are handled last. In a `delivery`, each plan
+//! adds its units, unless another row for the same record is invalid.
 
 mod absent;
 mod batches;
@@ -55,7 +56,7 @@ pub(crate) struct Import<'a> {
 pub(crate) struct BatchReport {
     pub(crate) outcomes: Vec<RowOutcome>,
     pub(crate) warnings: Vec<Problem>,
-    /// The line in which the last row so far begins.
+    /// The line number of the last row read so far.
     pub(crate) last_line: u64,
 }
 
@@ -79,7 +80,7 @@ impl<'a> Import<'a> {
         })
     }
 
-    /// Says what the next batch would change. `None` after the last one.
+    /// Plans the next batch without changing anything. Returns `None` when no batches are left.
     pub(crate) async fn plan(&mut self) -> anyhow::Result<Option<BatchReport>> {
         if let Some(batch) = self.batches.next(self.survey.from_line).await? {
             self.last_line = batch.entries.last().map_or(0, |entry| entry.line);
@@ -96,8 +97,8 @@ impl<'a> Import<'a> {
         }))
     }
 
-    /// Makes the changes of a report, and corrects it for rows that the database rejects. After an
-    /// error, some of the changes may have been made.
+    /// Applies the planned changes, and marks the rows that the database rejects as refused. If
+    /// this fails, some of the changes may already have been applied.
     pub(crate) async fn apply(&self, report: &mut BatchReport) -> anyhow::Result<()> {
         let shortages = writer::write(self.inventory, self.file, &mut report.outcomes).await?;
         report.warnings.extend(shortages);
@@ -184,8 +185,8 @@ impl<'a> Import<'a> {
         plan::decide(self.inventory, self.file, resolved).await
     }
 
-    /// The warning for a row that may have further units of its record, such as those of another
-    /// shelf.
+    /// Warns about a row that is treated as a duplicate but may list additional units, for example
+    /// from another shelf.
     fn similar_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<Problem> {
         let RowRelation::Similar { first } = self.survey.relations.get(&entry.line)? else {
             return None;

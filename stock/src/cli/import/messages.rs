@@ -1,18 +1,18 @@
-//! Collects the problems of an import, so that rows with the same cause share one message. So do
-//! many warnings with the same topic.
+//! Groups the problems of an import into messages. Rows with the same cause share one message, and
+//! so do warnings with the same topic if there are many of them.
 
 use std::collections::HashMap;
 use std::fmt;
 
 use crate::files::{Problem, Topic, quoted};
 
-/// How many rows a message lists.
 const MAX_LISTED_ROWS: usize = 10;
 
-/// How many warnings with one topic are printed separately. More share a message.
+/// Up to this many warnings with the same topic are printed separately. Beyond that, they are
+/// merged into one message.
 const MAX_SEPARATE_WARNINGS: usize = 20;
 
-/// How many messages may wait for further rows.
+/// How many messages may be held back in case later rows have the same cause.
 const MAX_PENDING_MESSAGES: usize = 1_000;
 
 /// What a problem means for its row.
@@ -37,7 +37,7 @@ enum SharedCause {
     Topic(Topic),
 }
 
-/// The rows with one cause.
+/// One message, covering all the rows that share a cause.
 #[derive(Debug)]
 pub(super) struct Message {
     severity: Severity,
@@ -46,7 +46,6 @@ pub(super) struct Message {
     rows: usize,
 }
 
-/// The messages that are not printed yet.
 #[derive(Debug, Default)]
 pub(super) struct PendingMessages(HashMap<GroupKey, Message>);
 
@@ -71,8 +70,8 @@ impl PendingMessages {
         }
     }
 
-    /// Takes the messages with few rows, if too many wait. Most of them name a record, and cannot
-    /// get another row.
+    /// If too many messages are pending, removes and returns those that cover only a few rows. Most
+    /// of them mention a specific record, so no later row could join them anyway.
     pub(super) fn take_overflow(&mut self) -> Vec<Message> {
         if self.0.len() < MAX_PENDING_MESSAGES {
             return Vec::new();
@@ -84,7 +83,7 @@ impl PendingMessages {
         self.take(|_| true)
     }
 
-    /// Takes messages, in the order of their first lines.
+    /// Removes and returns the messages that are due, sorted by their first line number.
     fn take(&mut self, is_due: fn(&Message) -> bool) -> Vec<Message> {
         let due = self.0.extract_if(|_, message| is_due(message));
         let mut due: Vec<_> = due.flat_map(|(_, message)| message.split()).collect();
@@ -97,7 +96,7 @@ impl PendingMessages {
 }
 
 impl Message {
-    /// Returns a message for each row, if the rows are few and their causes differ.
+    /// Splits the message into one per row if it covers only a few rows and their causes differ.
     fn split(self) -> Vec<Self> {
         let is_like_first = |problem: &Problem| problem.cause == self.listed[0].cause;
         if self.rows > MAX_SEPARATE_WARNINGS || self.listed.iter().all(is_like_first) {

@@ -1,6 +1,6 @@
 //! What `stock import` prints: results on standard output, problems and progress on standard error.
 //!
-//! Errors of printing are ignored, so that a closed pipe does not end an import halfway.
+//! Write errors are ignored, so that a closed pipe does not abort an import halfway through.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
@@ -13,7 +13,7 @@ use super::warehouses;
 use crate::files::{Absent, BatchReport, RowOutcome, StockFile, Survey};
 use crate::store::DatabaseUrl;
 
-/// How many changes are listed on a terminal, where more would hide the problems.
+/// Listing more changes than this on a terminal would bury the problems.
 const MAX_CHANGES_ON_TERMINAL: u64 = 20;
 
 /// The output of one import.
@@ -64,7 +64,7 @@ impl<'a> Screen<'a> {
         })
     }
 
-    /// Starts the bar again, for another pass.
+    /// Resets the progress bar for the next pass over the file.
     pub(super) fn start_pass(&self, pass: &'static str) {
         self.bar.reset();
         self.bar.set_message(pass);
@@ -116,7 +116,7 @@ impl<'a> Screen<'a> {
         }
     }
 
-    /// Whether anything that the file and the flags ask for is left undone.
+    /// Whether any row is invalid or refused, or `--absent zero` cannot be carried out.
     pub(super) fn has_problems(&self, survey: &Survey) -> bool {
         self.tally.has_problems() || self.line_blocking_removals(survey).is_some()
     }
@@ -151,7 +151,8 @@ impl<'a> Screen<'a> {
         }
     }
 
-    /// Removes the bar, and prints what concerns the whole file.
+    /// Clears the progress bar, then prints the pending messages and the warnings about the file as
+    /// a whole.
     fn finish(&mut self, survey: &Survey) {
         self.bar.finish_and_clear();
         self.messages.take_all().into_iter().for_each(eprint_line);
@@ -200,7 +201,7 @@ fn print_line(line: impl Display) {
     let _ = writeln!(io::stdout(), "{line}");
 }
 
-/// One write for each line, because standard error has no buffer.
+/// Prints the line with a single write, because standard error is unbuffered.
 fn eprint_line(line: impl Display) {
     let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }

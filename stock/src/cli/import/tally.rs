@@ -2,7 +2,7 @@
 
 use crate::files::RowOutcome;
 
-/// The words for the changes of rows.
+/// How the summary line words each kind of change, such as "to create" or "created".
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SummaryWords {
     create: &'static str,
@@ -31,7 +31,8 @@ pub(super) const APPLIED_WORDS: SummaryWords = SummaryWords {
     remove: "absent and set to zero",
 };
 
-/// Each row is counted once, but a new product counts in addition to the other changes of its row.
+/// The number of rows with each outcome. Each row is counted once, except that a move to another
+/// product is counted on top of the row's other change.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     creations: u64,
@@ -76,7 +77,7 @@ impl Tally {
         self.creations + level_changes + self.assigned_skus + self.regroupings
     }
 
-    /// Whether caches may have old levels or products.
+    /// Whether existing records changed, so that caches may hold stale levels or products.
     pub(super) fn has_changed_records(&self) -> bool {
         self.resets + self.additions + self.regroupings + self.removals > 0
     }
@@ -92,7 +93,7 @@ impl Tally {
         self.blank > 0 && with_quantity == 0 && !self.has_problems()
     }
 
-    /// One line about a count.
+    /// Returns the summary line for a stock count.
     pub(super) fn count_summary(&self, words: SummaryWords) -> String {
         let usual = [
             (self.creations, words.create),
@@ -110,7 +111,7 @@ impl Tally {
         self.format_counts(usual, &rare)
     }
 
-    /// One line about a delivery.
+    /// Returns the summary line for a delivery.
     pub(super) fn delivery_summary(&self, words: SummaryWords) -> String {
         let usual = [
             (self.creations, words.create),
@@ -125,7 +126,8 @@ impl Tally {
         self.format_counts(usual, &rare)
     }
 
-    /// Leaves out the rare outcomes that no row had.
+    /// Joins the counts into one line. The `usual` counts always appear, and the others only if
+    /// they are not zero.
     fn format_counts(&self, usual: [(u64, &str); 3], rare: &[(u64, &str)]) -> String {
         let problems = [(self.invalid, "invalid"), (self.refused, "refused")];
         let rare = rare.iter().copied().chain(problems);

@@ -2,10 +2,11 @@
 
 use crate::files::{Survey, quoted, shell_argument};
 
-/// How many warehouses of the database the advice lists.
+/// How many of the database's existing warehouses are listed in the advice.
 const MAX_LISTED_WAREHOUSES: usize = 20;
 
-/// Says which flags the file needs. `None` if all its warehouses have a number.
+/// Suggests `--warehouse` flags for the warehouse names in the file. Returns `None` if every
+/// warehouse already has a number.
 pub(super) fn warehouse_advice(survey: &Survey) -> Option<String> {
     let first = survey.unnumbered.first()?;
     let names: Vec<_> = survey.unnumbered.iter().map(|name| quoted(name)).collect();

@@ -12,7 +12,7 @@ use crate::inventory::{Error, Inventory};
 pub(crate) struct AbsentRemoval {
     pub(super) key: StockKey,
     name: RecordName,
-    /// As they were read.
+    /// The number of available units when the record was read.
     pub(super) units: u64,
     /// All units of the record, including the ordered ones.
     pub(super) stock: u64,
@@ -25,7 +25,7 @@ impl fmt::Display for AbsentRemoval {
     }
 }
 
-/// The removals for those of these records that have available units.
+/// Plans a removal for each of these records that has available units.
 pub(super) async fn plan_removals(
     inventory: &Inventory,
     keys: &[StockKey],

@@ -13,28 +13,28 @@ use crate::files::read::rows::{RecordName, Row, RowEntry};
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
 use crate::store::DatabaseUrl;
 
-/// Most rows of a batch on SQLite, where other writers wait for each transaction.
+/// Limits the batch size on SQLite, where each transaction blocks all other writers.
 const MAX_SQLITE_BATCH_ROWS: usize = 10_000;
 
-/// A valid row, and what the inventory has of it.
+/// A valid row, together with the variant and record that it refers to in the inventory.
 #[derive(Debug)]
 pub(super) struct ResolvedRow {
     pub(super) row: Row,
-    /// `None` for a new SKU whose row leaves the choice to the inventory.
+    /// `None` if the SKU is new and the row has no variant id, so the inventory will assign one.
     pub(super) variant_id: Option<Id>,
     /// The SKU of the row, if no variant has it yet.
     pub(super) new_sku: Option<Sku>,
     pub(super) record: Option<StockRecord>,
-    /// A product of the variant's records that is not the row's. Known only if the row creates a
-    /// record or may regroup.
+    /// The product of one of the variant's records, if it differs from the row's. Only looked up
+    /// if the row creates a record or may regroup.
     pub(super) other_product: Option<Id>,
 }
 
-/// Some rows, in their order.
+/// Consecutive rows of the file.
 #[derive(Debug)]
 pub(super) struct Batch {
     pub(super) entries: Vec<RowEntry<ResolvedRow>>,
-    /// The records that they name, also those of invalid rows and of rows without a quantity.
+    /// The records that the rows refer to, even if a row is invalid or has no quantity.
     pub(super) named: Vec<StockKey>,
     /// For a delivery: the records that its invalid rows may be meant for.
     pub(super) invalid_targets: Vec<InvalidRowTarget>,
@@ -47,11 +47,10 @@ pub(super) struct InvalidRowTarget {
     pub(super) sku: Option<Sku>,
     /// The variant of the SKU, and the variant that the row names.
     pub(super) variant_ids: Vec<Id>,
-    /// `None` if it cannot be read.
+    /// `None` if the row's warehouse is unreadable.
     pub(super) warehouse_id: Option<Id>,
 }
 
-/// A reader of batches.
 #[derive(Debug)]
 pub(super) struct BatchReader<'a> {
     inventory: &'a Inventory,
@@ -70,7 +69,8 @@ impl<'a> BatchReader<'a> {
         })
     }
 
-    /// The next rows from this line on. `None` at the end of the file.
+    /// Reads the next batch, skipping rows before `from_line`. Returns `None` at the end of the
+    /// file.
     pub(super) async fn next(&mut self, from_line: u64) -> anyhow::Result<Option<Batch>> {
         let mut entries = Vec::new();
         while entries.len() < self.size
@@ -104,11 +104,11 @@ impl<'a> BatchReader<'a> {
     }
 }
 
-/// How many rows a batch has.
+/// Chooses the number of rows per batch.
 ///
-/// SQLite writes each page that a transaction has changed, and new SKUs are spread over all pages
-/// of their index. With batches of a fixed size, each row of a large file would cost a page of its
-/// own.
+/// On SQLite, larger files get larger batches. SQLite writes every page that a transaction changes,
+/// and new SKUs are spread across the whole index, so with a fixed batch size each row of a large
+/// file would cost a page write.
 fn batch_size(database: &DatabaseUrl, rows: usize) -> usize {
     match database {
         DatabaseUrl::Sqlite(_) => (rows / 100).clamp(MAX_NEW_RECORDS, MAX_SQLITE_BATCH_ROWS),
@@ -116,14 +116,14 @@ fn batch_size(database: &DatabaseUrl, rows: usize) -> usize {
     }
 }
 
-/// What the inventory has of some rows.
+/// The variants, SKUs, records and products that the inventory holds for one batch of rows.
 #[derive(Default)]
 struct StoredData {
     variants: HashMap<Sku, Id>,
-    /// Only for the variants that a row wants to give a new SKU.
+    /// The current SKUs of the variants to which a row would assign a new one.
     skus: HashMap<Id, Sku>,
     records: HashMap<StockKey, StockRecord>,
-    /// The products of the records of a variant.
+    /// For each variant, the products that its records belong to.
     products: HashMap<Id, Vec<Id>>,
 }
 
@@ -169,7 +169,8 @@ impl StoredData {
         sku.filter(|sku| !self.variants.contains_key(*sku))
     }
 
-    /// The record of the SKU, and then that of the variant if it is another one.
+    /// Returns the record key for the row's SKU, followed by the key for its variant id if that is
+    /// a different variant.
     fn keys(&self, name: &RecordName) -> impl Iterator<Item = StockKey> + use<> {
         let bound = name.sku.as_ref().and_then(|sku| self.variants.get(sku));
         let bound = bound.copied();

@@ -1,7 +1,8 @@
 //! Plans the rows of a delivery, whose units are added to the stock.
 //!
-//! Each record gets one request, whose id follows from the delivery and the record. So the log
-//! shows which records are booked, and the database applies no booking twice.
+//! Each record gets one request, whose id is derived from the delivery id and the record's key.
+//! That way the log shows which records are already booked, and the database never applies a
+//! booking twice.
 
 use std::collections::HashMap;
 
@@ -38,7 +39,8 @@ impl BookedUnits {
         Ok(Self(units.collect()))
     }
 
-    /// Compares a row, which has the sum of its record's rows, with what is booked.
+    /// Decides a row's outcome by comparing its quantity with what is already booked. The quantity
+    /// must be the sum of all rows for the record.
     pub(super) fn decide(
         &self,
         resolved: ResolvedRow,
@@ -82,8 +84,8 @@ impl BookedUnits {
     }
 }
 
-/// The rejection of a row whose record has got other units from this delivery. `booked` is their
-/// number, if it is known.
+/// Explains that a row is refused because this delivery has already added a different quantity to
+/// its record. `booked` is that quantity, if known.
 pub(super) fn quantity_conflict(
     row: &Row,
     booked: Option<Quantity>,
@@ -103,9 +105,9 @@ pub(super) fn quantity_conflict(
     row.problem(columns, Role::Quantity, cause)
 }
 
-/// The id of the request that books a delivery for a record. The delivery's own id may be too long,
-/// and have any characters. The ids of one delivery begin alike, which keeps them together in the
-/// database's index.
+/// Derives the id of the request that books a delivery for a record. The delivery id is hashed,
+/// because it may be too long and can contain any character. All request ids of a delivery share a
+/// prefix, which keeps them together in the database's index.
 ///
 /// NOTE: this must never change, or a later version would book a delivery again.
 pub(super) fn request_id(delivery: &Reference, key: StockKey) -> RequestId {

@@ -9,16 +9,16 @@ use crate::domain::sku::Sku;
 use crate::files::error::Problem;
 use crate::files::read::columns::Columns;
 
-/// How rows name a variant. A SKU counts by itself too, because it may get its variant during the
-/// import.
+/// How a row refers to a variant. SKUs are tracked as well as ids, because a new SKU may only get
+/// its variant during the import.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum VariantRef {
     Sku(Sku),
     Id(Id),
 }
 
-/// The first invalid line of each record. Without a warehouse, the line may be meant for any record
-/// of the variant.
+/// The records of a delivery that have an invalid row, each with the line of the first such row. If
+/// the warehouse is `None`, that row may refer to any record of the variant.
 #[derive(Debug, Default)]
 pub(super) struct IncompleteRecords(HashMap<(VariantRef, Option<Id>), u64>);
 
@@ -31,7 +31,8 @@ impl IncompleteRecords {
         }
     }
 
-    /// Rejects a valid row if an invalid one may have further units of its record.
+    /// Rejects a valid row if an invalid row may list more units for the same record, because the
+    /// sum would be incomplete.
     pub(super) fn check(&self, resolved: &ResolvedRow, columns: &Columns) -> Result<(), Problem> {
         if self.0.is_empty() {
             return Ok(());

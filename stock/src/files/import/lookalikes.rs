@@ -24,7 +24,7 @@ impl NewSkus {
         }
     }
 
-    /// Compares them with each other.
+    /// Finds the new SKUs that resemble each other.
     pub(super) fn compare(mut self) -> Lookalikes {
         let mut similar_skus = HashMap::new();
         for claims in self.texts.by_subject() {
@@ -40,16 +40,18 @@ impl NewSkus {
     }
 }
 
-/// The new SKUs, and what they look like.
+/// The new SKUs, and the other SKUs that they resemble.
 #[derive(Debug)]
 pub(super) struct Lookalikes {
     new: NewSkus,
-    /// For each line with a lookalike, the words that name the other SKU.
+    /// Maps the line of each suspicious SKU to a description of the SKU it resembles, for use in
+    /// the warning.
     pub(super) similar_skus: HashMap<u64, String>,
 }
 
 impl Lookalikes {
-    /// Compares the new SKUs with one of the database, which can only find exact SKUs.
+    /// Checks whether any new SKU resembles this stored one. The comparison runs here because the
+    /// database can only look up exact SKUs.
     pub(super) fn compare_with(&mut self, known: &Sku) {
         if self.new.texts.is_empty() {
             return;

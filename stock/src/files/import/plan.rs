@@ -14,17 +14,17 @@ use crate::files::read::rows::Row;
 use crate::inventory::{Error, Inventory};
 use crate::store::PageSize;
 
-/// What happens to a row, or to a record without one.
+/// What the import does with a row, or with a record that is absent from the file.
 #[derive(Debug)]
 pub(crate) enum RowOutcome {
     Changed(Box<Plan>),
     /// The record has this stock already.
     Unchanged,
-    /// Another import of the delivery has added the units of the row.
+    /// Another import of the same delivery has already added this row's units.
     Booked,
     /// The row has no quantity, and leaves its record alone.
     Blank,
-    /// An earlier row says the same, or has the units of this one too.
+    /// The row duplicates an earlier one, or its units were summed into an earlier one.
     Repeated,
     /// The record exists, and the import only creates records.
     Existing,
@@ -48,19 +48,20 @@ impl RowOutcome {
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(super) row: Row,
-    /// The record as it was read. Without one, a row with units creates it.
+    /// The record as it was read. If `None`, a row with units creates the record.
     pub(super) record: Option<StockRecord>,
-    /// The stock afterwards.
+    /// The record's stock once the plan is applied.
     pub(super) stock: Quantity,
     /// Whether the variant gets the SKU of the row.
     pub(crate) assigns_sku: bool,
-    /// Whether orders hold more than the row's quantity. Then the available units are removed,
-    /// however many there are by then.
+    /// Whether orders hold more than the row's quantity. If so, the writer removes whatever units
+    /// are available at the time of writing.
     pub(super) has_shortage: bool,
     pub(crate) regroups: Option<Regrouping>,
-    /// The units of a delivery. They are added to the stock that the record has by then.
+    /// The delivered units, which are added to whatever stock the record has at the time of
+    /// writing.
     pub(crate) adds: Option<Quantity>,
-    /// The key of the record. A new record gets it when it is created.
+    /// The record's key. For a new record, this is `None` until the writer has created it.
     pub(super) key: Option<StockKey>,
 }
 
@@ -125,7 +126,7 @@ impl fmt::Display for Plan {
     }
 }
 
-/// Compares a row with its record.
+/// Decides a row's outcome by comparing it with its stored record.
 pub(super) async fn decide(
     inventory: &Inventory,
     file: &StockFile,
@@ -164,7 +165,8 @@ pub(super) async fn decide(
     })
 }
 
-/// Why the database would reject the quantity of a row. It checks that again when it writes.
+/// Returns the reason why the database would reject the row's quantity, if there is one. The
+/// database checks again when the change is written.
 async fn find_refusal(
     inventory: &Inventory,
     file: &StockFile,
@@ -190,7 +192,7 @@ async fn find_refusal(
     Ok(is_rejected.then(|| below_committed_problem(row, columns, locked, reserved)))
 }
 
-/// The rejection of a row whose quantity is less than orders hold.
+/// Explains that a row is refused because open orders hold more than its quantity.
 pub(super) fn below_committed_problem(
     row: &Row,
     columns: &Columns,
@@ -209,8 +211,9 @@ pub(super) fn ordered_units(record: StockRecord) -> u64 {
     record.levels.locked() + record.levels.reserved()
 }
 
-/// Whether the record got its stock from its creation, or from a reset of the `expected` stock.
-/// Otherwise a sale has brought it to the counted number by chance, and the count is out of date.
+/// Whether the count was already applied, meaning that the record's stock last changed when it was
+/// created or was reset from the `expected` stock. Otherwise a sale brought it to the counted
+/// number by coincidence, and the count is out of date.
 async fn is_count_applied(
     inventory: &Inventory,
     key: StockKey,

@@ -1,5 +1,5 @@
-//! Finds rows that repeat or contradict each other. It keeps hashes, so a row costs some dozen
-//! bytes.
+//! Finds rows that repeat or contradict each other. Only hashes are stored, so each row costs a few
+//! dozen bytes.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, Hash, RandomState};
@@ -12,7 +12,8 @@ use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::Row;
 
-/// A line says that a subject has a value. Both are hashes.
+/// Records that a line gives some subject a value, for example a record its quantity. The subject
+/// and the value are stored as hashes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Claim<T> {
     subject: u64,
@@ -55,7 +56,8 @@ impl<T> Claims<T> {
         self.claims.chunk_by(|a, b| a.subject == b.subject)
     }
 
-    /// The lines that give this subject another value. The claims must be sorted.
+    /// Returns the lines that give this subject a different value. The claims must already be
+    /// sorted.
     pub(super) fn conflicting_lines(&self, subject: impl Hash, value: impl Hash) -> Vec<u64> {
         let value = self.hasher.hash_one((value, &subject));
         let subject = self.hasher.hash_one(&subject);
@@ -67,14 +69,14 @@ impl<T> Claims<T> {
     }
 }
 
-/// What a row is to another row.
+/// How a row relates to other rows about the same record, variant or SKU.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RowRelation {
-    /// An earlier row says the same, or has the units of this one too.
+    /// The row duplicates an earlier one, or its units were summed into an earlier one.
     Repeat,
     /// The row in the `first` line has the same values, but differs in other cells.
     Similar { first: u64 },
-    /// The row stands for all rows of its record, which have these units together.
+    /// The row represents all rows for its record, and these are their summed units.
     Total(RowUnits),
     /// The row in the `other` line has another value in the column with this role.
     Contradiction { other: u64, role: Role },
@@ -88,8 +90,9 @@ pub(super) struct RowUnits {
 }
 
 impl RowUnits {
-    /// Each row of an export has the stock of the whole record. In other files, a row without a
-    /// count has its expected units.
+    /// Sums the rows of one record. In an export, every row repeats the stock of the whole record,
+    /// so `expected` is not summed. In other files, a row without a count contributes its expected
+    /// units instead.
     fn total(parts: &[Claim<Self>], columns: &Columns) -> Self {
         let parts = || parts.iter().map(|claim| claim.detail);
         let counted = parts().filter_map(|part| part.quantity);
@@ -128,7 +131,8 @@ impl RowUnits {
 /// The claims of all rows so far.
 #[derive(Debug, Default)]
 pub(super) struct RepeatFinder {
-    /// Each has the hash of its cells. Empty if the rows are added up.
+    /// One claim per row, with the hash of the row's cells as its detail. Empty if rows are
+    /// summed.
     records: Claims<u64>,
     /// Empty unless the rows are added up.
     parts: Claims<RowUnits>,
@@ -141,7 +145,7 @@ pub(super) struct RepeatFinder {
 }
 
 impl RepeatFinder {
-    /// Adds a row, whose cells have the hash `text`.
+    /// Records the claims that a row makes.
     pub(super) fn add(&mut self, resolved: &ResolvedRow, cells_hash: u64, file: &StockFile) {
         let row = &resolved.row;
         let new_sku = if file.options.sums_rows() {
@@ -182,8 +186,8 @@ impl RepeatFinder {
         }
     }
 
-    /// The SKU of a row, if it was new in its first row. Another import can create it between two
-    /// batches, and its rows must still have one sum.
+    /// Returns the row's SKU if it was new when it first appeared in the file. Another import may
+    /// create the SKU between two batches, but its rows must still be summed together.
     fn sku_if_first_seen_new<'a>(&mut self, resolved: &'a ResolvedRow) -> Option<&'a Sku> {
         let sku = resolved.row.name.sku.as_ref()?;
         let hash = self.new_skus.hasher().hash_one(sku);
@@ -193,7 +197,8 @@ impl RepeatFinder {
         self.new_skus.contains(&hash).then_some(sku)
     }
 
-    /// The verdicts by line. If rows contradict each other, none of them is trusted.
+    /// Returns the relations by line number. If rows contradict each other, none of them is
+    /// trusted.
     pub(super) fn into_relations(mut self, columns: &Columns) -> HashMap<u64, RowRelation> {
         let mut relations = HashMap::new();
         for claims in self.records.by_subject() {
@@ -229,7 +234,7 @@ impl RepeatFinder {
     }
 }
 
-/// Pairs each line with one that has another value. Empty if all agree.
+/// Pairs each line with a line that contradicts it. Returns nothing if all the values agree.
 fn find_contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, RowRelation)> {
     let first = &claims[0];
     let Some(second) = claims.iter().find(|claim| claim.value != first.value) else {

@@ -12,7 +12,7 @@ use crate::files::read::rows::RecordName;
 use crate::inventory::{Error, Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};
 
-/// What only the whole file shows.
+/// The findings of the first pass, which can only be known after reading the whole file.
 #[derive(Debug)]
 pub(crate) struct Survey {
     pub(super) from_line: u64,
@@ -24,21 +24,21 @@ pub(crate) struct Survey {
     pub(crate) has_invalid_rows: bool,
     /// The warehouses of the file that have a number.
     pub(crate) warehouses: BTreeSet<Id>,
-    /// The first warehouses that are no number and were given none.
+    /// The first few warehouse names that are neither numbers nor mapped with `--warehouse`.
     pub(crate) unnumbered: Vec<String>,
-    /// The first line that cannot be read, although it may name one of the absent records.
+    /// The first unreadable line that might refer to one of the absent records.
     pub(crate) unreadable: Option<u64>,
 }
 
-/// What the inventory has before the import.
+/// What the inventory contains before the import.
 #[derive(Debug, Default)]
 pub(crate) struct StoredStock {
     /// The warehouses that have records.
     pub(crate) warehouses: BTreeSet<Id>,
-    /// The records with available units that are in a warehouse of the file, but in none of its
-    /// rows.
+    /// The records in the file's warehouses that have available units but are not listed in the
+    /// file.
     pub(crate) absent: Vec<StockKey>,
-    /// The words that name the first of them.
+    /// A description of the first absent record, for use in messages.
     pub(crate) first_absent: Option<String>,
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn for_changes(
     Ok(warnings)
 }
 
-/// A new record has another product than the other records of its variant.
+/// Warns if a new record's product differs from that of its variant's other records.
 pub(super) fn second_product(entry: &RowEntry<ResolvedRow>, file: &StockFile) -> Option<Problem> {
     let resolved = entry.row().filter(|resolved| resolved.record.is_none())?;
     let other = resolved.other_product.filter(|_| !file.options.regroup)?;
@@ -59,7 +59,7 @@ pub(super) fn second_product(entry: &RowEntry<ResolvedRow>, file: &StockFile) ->
     Some(warning.with_topic(Topic::SecondProduct))
 }
 
-/// Orders keep units that the file says are not there.
+/// Warns if open orders hold more units than the file says exist.
 pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
     plan.has_shortage.then(|| {
         let cause = format!(
@@ -72,7 +72,8 @@ pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
     })
 }
 
-/// A new SKU or a new record may be a damaged name of a known one, which then keeps its old stock.
+/// Warns if a new SKU or id may be a mangled version of an existing one. The existing record would
+/// then keep its old stock.
 fn suspicious_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Problem> {
     let row = &plan.row;
     if let Some(other) = survey.lookalikes.get(&row.line) {
@@ -109,7 +110,7 @@ fn suspicious_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Pr
     Some(warning.with_topic(Topic::CreatedByCount))
 }
 
-/// Another system holds back units that the quantity includes.
+/// Warns if the quantity includes units that the other system holds back from sale.
 fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
     let held = plan.record.map_or(0, ordered_units);
     let is_foreign = |committed: &ColumnUnits| committed.units > held && !columns.is_export();
@@ -135,7 +136,7 @@ fn orders_subtracted_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
     })
 }
 
-/// An old file brings back the units that were shipped since.
+/// Warns if the file may be out of date, and would bring back units that have since been shipped.
 fn shipped_units(
     plan: &Plan,
     columns: &Columns,
@@ -159,7 +160,7 @@ fn shipped_units(
     Some(warning.with_topic(Topic::ShippedUnits))
 }
 
-/// The record, if a row without `expected` raises its stock.
+/// Returns the record if the row raises its stock without an `expected` value to check against.
 fn raised_without_expected(plan: &Plan) -> Option<StockRecord> {
     let is_raised = |record: &StockRecord| record.levels.stock() < plan.stock.get();
     let record = plan.resets().filter(is_raised);

@@ -25,24 +25,25 @@ use crate::files::read::options::BelowCommitted;
 use crate::inventory::{Error, ErrorKind, Inventory, NewRecord};
 use crate::repository::RepositoryError;
 
-/// The reason that the log has for each addition, reset and removal.
+/// The reason recorded in the log for each addition, reset and removal.
 const LOG_REASON: &str = "import";
 
-/// How often a request is sent while the database is busy or its response is lost.
+/// How many times to send a request if the database is busy or its response is lost.
 const MAX_ATTEMPTS: u32 = 5;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// How often the removals of a batch are read again while orders take units of their records.
+/// How many times to recompute a batch's removals if concurrent orders keep taking units from its
+/// records.
 const MAX_REMOVAL_ATTEMPTS: u32 = 50;
 
-/// The quantities that the file has for records.
+/// The quantity that the file gives for each record.
 type CountedQuantities = HashMap<StockKey, Quantity>;
 
 /// Applies each [`RowOutcome::Changed`], or turns it into [`RowOutcome::Refused`]. Applies each
 /// [`RowOutcome::Removed`].
 ///
-/// Returns the warnings that have come up only now.
+/// Returns any warnings that only came up while writing.
 pub(super) async fn write(
     inventory: &Inventory,
     file: &StockFile,
@@ -129,7 +130,8 @@ async fn create_all(
     Ok(())
 }
 
-/// Returns a warning for each plan that new orders have made short.
+/// Resets the records. Returns a warning for each record whose orders have grown beyond the row's
+/// quantity since it was planned.
 async fn reset_all(
     inventory: &Inventory,
     file: &StockFile,
@@ -206,10 +208,11 @@ async fn remove_all(
     remove_available(inventory, keys, counts, reason).await
 }
 
-/// Removes the units that are available at this moment, but takes no record below its count.
+/// Removes the units that are available at this moment, but never takes a record below its counted
+/// quantity.
 ///
-/// An example: the file counts 2 of 10 units, and a cart holds 3. If that cart has just expired, 8
-/// units go, not all 10.
+/// For example, a record has 10 units, the file counts 2, and a cart holds 3. If that cart has just
+/// expired, this removes 8 units rather than all 10.
 async fn remove_available(
     inventory: &Inventory,
     keys: &[StockKey],
@@ -233,7 +236,8 @@ async fn remove_available(
     Ok(())
 }
 
-/// The lines of a request, and the place of each among the outcomes. `None` if there are none.
+/// Builds the lines of a request from the plans, along with each line's position in `outcomes`.
+/// Returns `None` if there are no lines.
 fn select_lines<T>(
     outcomes: &[RowOutcome],
     line_of: impl Fn(&Plan) -> Option<T>,
@@ -244,8 +248,10 @@ fn select_lines<T>(
     (!positions.is_empty()).then_some((positions, lines))
 }
 
-/// Retrying the creation of a record only gives it the SKU. The retry has the first stock, because
-/// a sale can change the present one. If the log has lost the first, any stock is accepted.
+/// Builds the request line that creates a record or assigns its SKU. For an existing record,
+/// repeating its creation only assigns the SKU. The repeat uses the record's initial stock, because
+/// a sale can change the current one. If the log no longer has the initial stock, any value is
+/// accepted.
 fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord> {
     let first = plan
         .record
@@ -284,7 +290,8 @@ fn refuse_row(outcome: &mut RowOutcome, columns: &Columns, error: &Error) {
     });
 }
 
-/// Retries a call that may succeed later. Each kind of request is applied only once.
+/// Retries a call after temporary errors. This is safe because every kind of request is applied
+/// only once.
 async fn with_retries<T, F>(inventory: &Inventory, call: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
@@ -300,7 +307,8 @@ where
     call().await
 }
 
-/// A resident record stays out of reach for an import that lacks the settings of its instances.
+/// Whether a retry might succeed. It cannot if the record is resident and the import was started
+/// without the instances' settings, because the record then stays unreachable.
 fn is_temporary(inventory: &Inventory, error: &Error) -> bool {
     let is_unreachable = error.key().is_some() && inventory.instance().resident().is_none();
     error.code().status() == 503 && !is_unreachable

@@ -6,8 +6,9 @@ use super::options::Options;
 use super::quantity_words::leading_units;
 use crate::files::error::quoted;
 
-/// The search for such a column. One that has only text, such as dates or `yes`, does not count. An
-/// empty one does, because it can mean that nothing has arrived.
+/// Looks for an unread column that may hold the delivered units, which makes the chosen quantity
+/// ambiguous. A column with only text, such as dates or `yes`, does not count. An empty column
+/// does, because it can mean that nothing has arrived.
 pub(super) struct ArrivalSearch<'a> {
     columns: &'a Columns,
     candidates: Vec<ArrivalCandidate>,
@@ -42,7 +43,7 @@ impl<'a> ArrivalSearch<'a> {
         }
     }
 
-    /// Why the file is ambiguous, if it is.
+    /// Returns an error message if the quantity column is ambiguous.
     pub(super) fn into_ambiguity(self) -> Option<String> {
         let mut candidates = self.candidates.iter();
         let position = candidates

@@ -48,7 +48,7 @@ pub(super) struct RowCells<'a> {
     line: u64,
     cells: Vec<&'a str>,
     quote_issue: Option<QuoteIssue>,
-    /// The quantities of the rows above.
+    /// The sum of the quantities in the rows above, used to detect a totals row.
     total_above: RunningTotal,
 }
 
@@ -101,7 +101,7 @@ impl<'a> RowCells<'a> {
         self.units(self.position(Role::Quantity)).ok()?
     }
 
-    /// The warehouse, if it is a name without a number.
+    /// Returns the warehouse name if it is neither a number nor mapped with `--warehouse`.
     pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
         let text = self.text(self.position(Role::Warehouse));
         let is_unnumbered = self.check_shape().is_ok() && self.is_unnumbered(text);
@@ -113,8 +113,8 @@ impl<'a> RowCells<'a> {
         (self.check_shape().is_err() || self.has_name()) && !self.is_totals_row()
     }
 
-    /// The variants that a row without a readable name may be meant for. If its cells are in wrong
-    /// columns, or contain further rows, any part of it may be a name.
+    /// Guesses which variants a row without a readable name might refer to. If its cells are in the
+    /// wrong columns or contain embedded rows, any part of the row could be a SKU or an id.
     fn guessed_names(&self) -> Vec<RecordName> {
         if !self.may_name_a_record() {
             return Vec::new();
@@ -325,8 +325,8 @@ impl<'a> RowCells<'a> {
         Ok(units.filter(|_| !self.has_subtracted_orders()))
     }
 
-    /// Whether the row's own figures show that its quantity leaves out open orders: 10 on hand, 2
-    /// reserved, quantity 8.
+    /// Whether the row's own figures show that its quantity already excludes open orders, as with
+    /// 10 on hand, 2 reserved and a quantity of 8.
     fn has_subtracted_orders(&self) -> bool {
         let units = |position| Some(self.units(Some(position)).ok()??.get());
         let Some(on_hand) = self.columns.on_hand.and_then(units) else {

@@ -16,7 +16,6 @@ pub(crate) use self::named::NamedColumn;
 use super::quantity_words::is_number;
 use crate::files::error::{Problem, quoted};
 
-/// How many headers a message lists.
 const MAX_LISTED_HEADERS: usize = 60;
 
 /// The name in `--column` for a quantity that leaves out the units of open orders.
@@ -25,11 +24,12 @@ const AVAILABLE_COLUMN_NAME: &str = "available";
 /// What the rows of a file are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ImportMode {
-    /// Their quantities replace the stock.
+    /// The quantities replace the stock.
     Count,
-    /// Likewise, but a column of products can take the place of the quantities.
+    /// Like `Count`, but the quantity column is optional if there is a product column.
     Regrouping,
-    /// Their quantities are added. No column of levels matters.
+    /// The quantities are added to the stock, and any columns of expected, committed or unavailable
+    /// units are ignored.
     Delivery,
 }
 
@@ -66,16 +66,16 @@ impl Role {
     }
 }
 
-/// Why a row is no usable header.
+/// Why a row cannot be used as the header.
 #[derive(Debug)]
 pub(super) struct HeaderMismatch {
     /// How many of its cells are known headers.
     pub(super) known: usize,
     pub(super) cells: usize,
     pub(super) cause: String,
-    /// Its cells, for a message.
+    /// The row's cells, quoted and joined for use in a message.
     pub(super) listed: String,
-    /// Whether it has a number and no known header, like a row below the header.
+    /// Whether the row looks like data, because it contains a number and no known header.
     pub(super) is_data: bool,
 }
 
@@ -90,12 +90,14 @@ pub(crate) struct Columns {
     is_named_available: bool,
     committed: Vec<usize>,
     unavailable: Vec<usize>,
-    /// A column of all units on hand, if the user has chosen an unknown column beside it as the
-    /// quantity.
+    /// The column with the total units on hand, if the user chose a different, unrecognized column
+    /// as the quantity.
     pub(super) on_hand: Option<usize>,
-    /// The column that says whether the other system counts an article, and its word for "no".
+    /// The column that says whether the other system tracks an item's stock, and the value that
+    /// means "no".
     pub(super) tracker: Option<(usize, &'static str)>,
-    /// The columns that may have warehouses, if none is read and the user has not said so.
+    /// Unread columns that may list warehouses. Empty if a warehouse column is read, or if the
+    /// user passed `--column warehouse=`.
     pub(super) unread_locations: Vec<usize>,
     /// The columns of a delivery that count missing or damaged units.
     pub(super) shortfalls: Vec<usize>,
@@ -152,12 +154,12 @@ impl Columns {
         self.positions[role as usize]
     }
 
-    /// The positions of the columns that show units of open orders among the quantity.
+    /// The positions of the columns that show how much of the quantity is in open orders.
     pub(super) fn committed(&self) -> &[usize] {
         &self.committed
     }
 
-    /// The positions of the columns that show units among the quantity that are not for sale.
+    /// The positions of the columns that show how much of the quantity is not for sale.
     pub(super) fn unavailable(&self) -> &[usize] {
         &self.unavailable
     }
@@ -176,12 +178,14 @@ impl Columns {
         needed.max().map_or(0, |last| last + 1)
     }
 
-    /// Whether a row with so many cells has all that are read, and none too many.
+    /// Whether a row with this many cells reaches every column that is read, and is no longer than
+    /// the header.
     pub(super) fn can_read(&self, cells: usize) -> bool {
         (self.needed_cells()..=self.headers.len()).contains(&cells)
     }
 
-    /// Whether such a row also lacks only cells that programs are known to leave out.
+    /// Like [`can_read`](Self::can_read), but any missing cells must also be ones that programs are
+    /// known to omit.
     pub(super) fn is_complete(&self, cells: usize) -> bool {
         let may_lack = |position: usize| {
             let header = &self.headers[position];
@@ -190,7 +194,7 @@ impl Columns {
         self.can_read(cells) && (cells..self.headers.len()).all(may_lack)
     }
 
-    /// Whether the file is a stock take, whose rows are meant for records that exist.
+    /// Whether the file is a stock count, whose rows should refer to existing records.
     pub(crate) fn is_stock_count(&self) -> bool {
         self.position(Role::Expected).is_some() || self.quantity_is_one_of(COUNT_HEADERS)
     }
@@ -205,8 +209,9 @@ impl Columns {
         self.is_named_available || self.quantity_is_one_of(AVAILABLE_HEADERS)
     }
 
-    /// Whether the SKU or the quantity has only a fallback header, such as `Inventory`. A title can
-    /// have that word too.
+    /// Whether this row might be a title rather than the header. That is the case if the SKU or the
+    /// quantity only matched a fallback header such as `Inventory`, which a title could also
+    /// contain.
     pub(super) fn may_be_title(&self) -> bool {
         self.role_has_header(Role::Sku, FALLBACK_SKU_HEADERS)
             || self.quantity_is_one_of(FALLBACK_LEVEL_HEADERS)
@@ -233,7 +238,8 @@ impl Columns {
         }
     }
 
-    /// Editors drop the delimiter before the empty `counted` of an export.
+    /// Whether this column holds a count next to an `expected` column. A row may omit that cell,
+    /// because editors drop the delimiter before an export's empty `counted`.
     fn is_count_column(&self, position: usize) -> bool {
         self.position(Role::Quantity) == Some(position) && self.position(Role::Expected).is_some()
     }
@@ -299,8 +305,8 @@ impl Columns {
         ))
     }
 
-    /// The position of an unknown header in the place of an export's `counted`. To take the
-    /// exported `stock` for the quantity would bring back the units that were shipped since.
+    /// Finds an unknown header in the position where an export has `counted`. Falling back to the
+    /// exported `stock` as the quantity would bring back units that were shipped since the export.
     fn renamed_count_column(&self) -> Option<usize> {
         let position = 1 + self.unassigned_with_header(&["reservedstock"]).first()?;
         let is_unknown =

@@ -1,14 +1,14 @@
 //! Writes a SKU as a cell that spreadsheets keep as text, and reads it back.
 //!
-//! An apostrophe at the start marks a cell as text. It is a mark only before text that needs one,
-//! so a SKU such as `'90s` is written and read as it is.
+//! A leading apostrophe marks a cell as text. It only counts as an escape in front of text that
+//! needs escaping, so a SKU such as `'90s` is written and read as it is.
 
 use std::borrow::Cow;
 
 use super::number::{formula_text, is_digits, is_scientific};
 use super::sums;
 
-/// Characters without width, which come along when text is copied.
+/// Zero-width characters that get picked up when text is copied and pasted.
 pub(crate) const INVISIBLE_CHARS: [char; 6] = [
     '\u{AD}', '\u{200B}', '\u{200E}', '\u{200F}', '\u{2060}', '\u{FEFF}',
 ];
@@ -16,12 +16,12 @@ pub(crate) const INVISIBLE_CHARS: [char; 6] = [
 /// First characters that make a cell a formula, and the byte order mark, which readers drop.
 const UNSAFE_FIRST_CHARS: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\u{FEFF}'];
 
-/// What spreadsheets write in the place of a failed formula.
+/// The error values that spreadsheets show for a failed formula.
 const FORMULA_ERRORS: [&str; 9] = [
     "#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NV", "#BEZUG!", "#WERT!", "#ERROR!",
 ];
 
-/// The cell for a SKU, with the quotes of CSV.
+/// Formats a SKU as a CSV cell, escaping and quoting it if necessary.
 pub(crate) fn escape_sku(sku: &str) -> Cow<'_, str> {
     let needs_escape = is_escapable(sku) && !is_digits(sku);
     let mark = if needs_escape { "'" } else { "" };
@@ -36,7 +36,7 @@ pub(crate) fn escape_sku(sku: &str) -> Cow<'_, str> {
     sku.into()
 }
 
-/// The SKU in a cell. The error says why the cell is probably none.
+/// Reads the SKU from a cell. The error explains why the cell is probably not a SKU.
 pub(super) fn unescape_sku(cell: &str) -> Result<&str, String> {
     let escaped = cell.strip_prefix('\'').filter(|text| is_escapable(text));
     if let Some(sku) = escaped.or_else(|| formula_text(cell)) {
@@ -50,7 +50,8 @@ pub(super) fn unescape_sku(cell: &str) -> Result<&str, String> {
     }
 }
 
-/// Whether an apostrophe before this text is a mark. Shopify puts one before digits.
+/// Whether an apostrophe in front of this text is an escape rather than part of the SKU. Digits
+/// qualify because Shopify escapes them.
 fn is_escapable(text: &str) -> bool {
     let text = text.trim_start_matches('\'');
     text.starts_with(UNSAFE_FIRST_CHARS) || is_digits(text) || spreadsheet_artifact(text).is_some()

@@ -20,14 +20,14 @@ pub(crate) struct StockFile {
     source: Source,
     pub(super) header: Header,
     pub(crate) options: Options,
-    /// The decimal mark that the values of a column show, by its position. `None` if they
-    /// contradict each other.
+    /// The decimal mark inferred from each column's values, by column position. `None` if the
+    /// values contradict each other.
     decimals: HashMap<usize, Option<Decimal>>,
     /// How many rows are below the header.
     pub(crate) rows: usize,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
-    /// The unread columns with several places. Those that stop a delivery come first.
+    /// The unread columns that list several locations. Those that make a delivery fail come first.
     unread_locations: Vec<UnreadLocations>,
 }
 
@@ -98,8 +98,8 @@ impl StockFile {
         warnings
     }
 
-    /// The advice for rows with one SKU. `--repeats add` comes last, because it would merge
-    /// different items or warehouses.
+    /// Returns advice for rows that share a SKU. It mentions `--repeats add` last, because that
+    /// flag could wrongly merge different items or warehouses.
     pub(crate) fn advice_for_repeats(&self) -> String {
         let advice = "If these are different items, give each a SKU of its own. If they are one \
             item in several places, use --repeats add to sum the quantities";
@@ -120,7 +120,8 @@ impl StockFile {
         self.options.decimal.or(proven)
     }
 
-    /// Starts to read below the header. Earlier readers must not be used any more.
+    /// Returns a reader positioned just below the header. Earlier readers must no longer be used,
+    /// because they share the file position.
     pub(super) fn table(&self) -> Result<Table, FileError> {
         let mut table = Table::new(&self.source, self.header.delimiter, self.options.quotes)?;
         while let Some(title) = table.next_row(None)?
@@ -129,8 +130,9 @@ impl StockFile {
         Ok(table)
     }
 
-    /// Counts the rows, and finds the decimal marks, the advice for rows without a SKU, and places
-    /// that are not read. Fails for an ambiguous delivery.
+    /// Reads the file once to count the rows, infer the decimal marks, choose the advice for rows
+    /// without a SKU, and find unread location columns. Fails if a delivery's quantity column is
+    /// ambiguous.
     fn scan_rows(&mut self) -> Result<(), FileError> {
         let mut table = self.table()?;
         let columns = &self.header.columns;

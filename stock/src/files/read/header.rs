@@ -12,7 +12,7 @@ use crate::files::error::{FileError, quoted};
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 
-/// The header is one of the first so many rows. Those above it are titles.
+/// The header must be within this many rows of the start. Any rows above it are treated as titles.
 const MAX_HEADER_SEARCH_ROWS: usize = 100;
 
 /// The first row that names the needed columns.
@@ -24,7 +24,7 @@ pub(super) struct Header {
 }
 
 impl Header {
-    /// Without a header, the error describes the row that is most like one.
+    /// Finds the header. If there is none, the error describes the row that comes closest.
     ///
     /// A row such as `SKU,Inventory` is a title if another header follows before the first
     /// quantity.
@@ -50,7 +50,7 @@ impl Header {
         })
     }
 
-    /// Searches these lines with each delimiter.
+    /// Searches this range of lines for the header, trying each delimiter in turn.
     fn find_in(lines: &Range<u64>, source: &Source, options: &Options) -> Result<Self, FileError> {
         let mut search = HeaderSearch::default();
         for delimiter in DELIMITERS {
@@ -63,7 +63,8 @@ impl Header {
         Err(search.into_error())
     }
 
-    /// `u64::MAX` if none of the first rows has a quantity.
+    /// Returns the first line below this header that has a quantity, or `u64::MAX` if none of the
+    /// first rows has one.
     fn line_of_first_quantity(&self, source: &Source, options: &Options) -> Result<u64, FileError> {
         let mut table = Table::new(source, self.delimiter, options.quotes)?;
         let position = self.columns.position(Role::Quantity);
@@ -80,14 +81,15 @@ impl Header {
     }
 }
 
-/// What the search for the header has met.
+/// The best candidate and the last read error so far, which explain the failure if no header is
+/// found.
 #[derive(Debug, Default)]
 struct HeaderSearch {
     closest: Option<RejectedHeader>,
     read_error: Option<FileError>,
 }
 
-/// A row that is no usable header.
+/// A row that was tried as the header, but did not match.
 #[derive(Debug)]
 struct RejectedHeader {
     line: u64,
@@ -96,7 +98,7 @@ struct RejectedHeader {
 }
 
 impl RejectedHeader {
-    /// How much it is like a header.
+    /// Scores how much the row resembles a header. Higher is closer.
     fn header_likeness(&self) -> (usize, usize, Reverse<u64>) {
         (self.mismatch.known, self.mismatch.cells, Reverse(self.line))
     }
@@ -149,8 +151,8 @@ impl HeaderSearch {
                         columns,
                     }));
                 }
-                // The rows below a line of unknown headers are no better guess, even if they are
-                // longer.
+                // Prefer a line of unknown headers to the data rows below it, even if they have
+                // more cells.
                 Err(mismatch) if mismatch.is_data && is_below_headers => {}
                 Err(mismatch) => {
                     is_below_headers |= !mismatch.is_data && mismatch.cells > 1;

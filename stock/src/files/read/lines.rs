@@ -9,7 +9,7 @@ use encoding_rs::{Encoding, UTF_8};
 use super::source::{Source, Utf8Reader};
 use crate::files::error::FileError;
 
-/// The longest row, in bytes. It leaves room for long descriptions of products.
+/// Large enough for rows with long product descriptions.
 pub(super) const MAX_ROW_BYTES: usize = 4 * 1024 * 1024;
 
 /// DOS programs end a file with this character.
@@ -17,16 +17,17 @@ const DOS_END_OF_FILE: char = '\x1A';
 
 const BYTE_ORDER_MARK: char = '\u{FEFF}';
 
-/// A reader of lines, without their ends.
+/// Reads lines, and strips their line endings.
 #[derive(Debug)]
 pub(super) struct LineReader {
     text: BufReader<Utf8Reader>,
     encoding: &'static Encoding,
-    /// The lines that were read, from the next one on.
+    /// The lookahead buffer, starting with the next line.
     ahead: VecDeque<String>,
     /// The number of the next line, counted from 1.
     number: u64,
-    /// Whether the last line ended with `\r`, to which a following `\n` belongs.
+    /// Whether the previous line ended with `\r`. If so, a following `\n` is part of that line
+    /// ending.
     is_after_return: bool,
 }
 
@@ -46,7 +47,8 @@ impl LineReader {
         self.number
     }
 
-    /// The line that comes so many lines after the next one. `None` beyond the end of the file.
+    /// Looks ahead by `distance` lines, where 0 is the next line. Returns `None` past the end of
+    /// the file.
     pub(super) fn peek(&mut self, distance: usize) -> Result<Option<&str>, FileError> {
         while self.ahead.len() <= distance {
             let number = self.number + self.ahead.len() as u64;
@@ -63,7 +65,7 @@ impl LineReader {
         Ok(Some(&self.ahead[distance]))
     }
 
-    /// Passes over lines that [`peek`](Self::peek) has returned.
+    /// Consumes lines that [`peek`](Self::peek) has returned.
     pub(super) fn advance(&mut self, lines: usize) {
         self.ahead.drain(..lines);
         self.number += lines as u64;

@@ -1,4 +1,5 @@
-//! Reads whole numbers as spreadsheets of any country write them, and guesses nothing.
+//! Parses whole numbers in any regional spreadsheet format, and rejects ambiguous ones rather than
+//! guessing.
 
 use clap::ValueEnum;
 
@@ -15,14 +16,14 @@ const THOUSANDS_SEPARATORS: [char; 6] = [' ', '\u{A0}', '\u{202F}', '\u{2009}', 
 /// Characters that separate thousands in some countries, and decimals in others.
 const DECIMAL_MARKS: [char; 2] = ['.', ','];
 
-/// Spreadsheets keep so many digits of a number, and replace the others by zeros.
+/// Spreadsheets keep this many significant digits of a number, and replace the rest with zeros.
 pub(crate) const MAX_SPREADSHEET_DIGITS: usize = 15;
 
-/// The largest exponent of a number that lacks its last digits. Spreadsheets round from 10^11 on,
-/// and in narrow columns.
+/// The largest exponent accepted for a number like `1.2E+03`, whose last digits must be padded with
+/// zeros. Spreadsheets round numbers from 10^11 upwards, and also in narrow columns.
 const MAX_PADDED_EXPONENT: usize = 8;
 
-/// Why a cell is no whole number.
+/// Why a cell cannot be parsed as a whole number.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NumberError {
     #[error("not a number; expected digits, such as 1200")]
@@ -64,7 +65,7 @@ pub(super) fn parse_whole_number(cell: &str, decimal: Option<Decimal>) -> Result
     }
 }
 
-/// The decimal mark of a cell that is a number with only one of the two.
+/// Infers the decimal mark from a cell that is a valid number with only one of the two marks.
 pub(super) fn proven_decimal(cell: &str) -> Option<Decimal> {
     let magnitude = SignedText::of(cell).magnitude;
     let last = magnitude
@@ -104,12 +105,13 @@ pub(crate) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The text in `="007"`, with which programs keep a spreadsheet from reading a number.
+/// Extracts the text from a formula like `="007"`, which programs write to stop a spreadsheet from
+/// treating it as a number.
 pub(super) fn formula_text(cell: &str) -> Option<&str> {
     cell.strip_prefix("=\"")?.strip_suffix('"')
 }
 
-/// A cell without its sign, and without what marks it as text.
+/// A cell split into its sign and magnitude, with any text escape removed.
 struct SignedText<'a> {
     magnitude: &'a str,
     is_negative: bool,
@@ -211,7 +213,8 @@ fn split_decimals(text: &str, decimal: Option<Decimal>) -> Result<(&str, &str), 
     }
 }
 
-/// The digits of a number whose groups of three are separated by one kind of character.
+/// Returns just the digits, provided that any separators are all the same character and split them
+/// into groups of three.
 fn strip_thousands_separators(whole: &str) -> Option<String> {
     let Some(separator) = whole.chars().find(|character| !character.is_ascii_digit()) else {
         return is_digits(whole).then(|| whole.to_owned());

@@ -67,12 +67,13 @@ impl Options {
         }
     }
 
-    /// Whether the file is a delivery whose column of quantities the user has not named.
+    /// Whether the file is a delivery and the user did not choose its quantity column.
     pub(super) fn guesses_delivery_column(&self) -> bool {
         self.add.is_some() && !self.column.iter().any(NamedColumn::is_quantity)
     }
 
-    /// The number that `--warehouse` gives to this name, which is empty for rows without one.
+    /// Looks up the number that `--warehouse` maps this name to. Rows without a warehouse use the
+    /// empty name.
     pub(super) fn warehouse_named(&self, name: &str) -> Option<Id> {
         let name = name.to_lowercase();
         Some(self.warehouse.iter().rfind(|named| named.name == name)?.id)
@@ -84,7 +85,7 @@ impl Options {
     }
 }
 
-/// Spaces around an id are dropped, because they would make it another delivery.
+/// Trims the id, because stray spaces would make it count as a different delivery.
 fn parse_delivery_id(id: &str) -> Result<Reference, String> {
     let expected =
         |_| format!("expected 1 to {MAX_REFERENCE} characters without control characters");
@@ -130,8 +131,8 @@ pub(crate) enum BelowCommitted {
     Zero,
 }
 
-/// The number that the user gives to a warehouse: `Berlin=1`. Without a name, it is for rows that
-/// name no warehouse.
+/// A parsed `--warehouse` value, such as `Berlin=1`. With an empty name, it applies to rows without
+/// a warehouse.
 #[derive(Debug, Clone)]
 pub(super) struct NamedWarehouse {
     /// In lower case.

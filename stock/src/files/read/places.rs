@@ -3,15 +3,16 @@
 use super::columns::{Columns, Role};
 use crate::files::error::quoted;
 
-/// An unread column with several places. A file with only one place needs no warehouse.
+/// An unread column that lists several locations. A file with a single location does not need a
+/// warehouse column.
 #[derive(Debug)]
 pub(super) struct UnreadLocations {
     pub(super) position: usize,
-    /// Its first two different places.
+    /// The first two distinct locations in the column.
     examples: Vec<String>,
 }
 
-/// The search for such columns.
+/// Looks for columns that list several locations but are not read as the warehouse.
 pub(super) struct LocationSearch<'a> {
     columns: &'a Columns,
     candidates: Vec<UnreadLocations>,

@@ -9,12 +9,12 @@ pub(super) const NO_QUANTITY_WORDS: [&str; 5] =
 /// What Wix writes for 0.
 pub(super) const SOLD_OUT_WORDS: [&str; 2] = ["outofstock", "out of stock"];
 
-/// Whether a cell is something that a column of quantities may have, even an invalid number.
+/// Whether this text could appear in a quantity column, even if it is not a valid quantity.
 pub(super) fn may_be_units(text: &str) -> bool {
     is_one_of(text, &NO_QUANTITY_WORDS) || is_one_of(text, &SOLD_OUT_WORDS) || is_number(text)
 }
 
-/// Whether a cell is a number, even one that is no valid quantity.
+/// Whether a cell is a number, even if it is not a valid quantity.
 pub(super) fn is_number(text: &str) -> bool {
     parse_whole_number(text, None) != Err(NumberError::Text)
 }

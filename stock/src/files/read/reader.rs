@@ -10,7 +10,7 @@ use super::table::Table;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
 
-/// How many names of warehouses without a number are remembered for a message.
+/// How many unmapped warehouse names to remember for the advice.
 const MAX_UNNUMBERED_WAREHOUSES: usize = 100;
 
 /// What a reader has seen so far.
@@ -18,14 +18,14 @@ const MAX_UNNUMBERED_WAREHOUSES: usize = 100;
 pub(crate) struct ReadSummary {
     /// The warehouses of the rows that name a record.
     pub(crate) warehouses: BTreeSet<Id>,
-    /// The first warehouses that are no number and were given none.
+    /// The first few warehouse names that are neither numbers nor mapped with `--warehouse`.
     pub(crate) unnumbered: Vec<String>,
     /// The first line that may name a record, but cannot be read.
     pub(crate) unreadable: Option<u64>,
     sum: RunningTotal,
 }
 
-/// A reader of rows.
+/// Reads and validates the rows below the header.
 #[derive(Debug)]
 pub(crate) struct RowReader<'a> {
     file: &'a StockFile,
@@ -34,7 +34,8 @@ pub(crate) struct RowReader<'a> {
 }
 
 impl<'a> RowReader<'a> {
-    /// Starts at the first row. Earlier readers of the file must not be used any more.
+    /// Starts at the first row. Earlier readers must no longer be used, because they share the file
+    /// position.
     pub(crate) fn new(file: &'a StockFile) -> Result<Self, FileError> {
         Ok(Self {
             file,

@@ -14,12 +14,11 @@ pub(crate) struct RowEntry<T> {
     pub(crate) line: u64,
     /// `None` for a row without a quantity. The error is for an invalid row.
     pub(crate) content: Result<Option<T>, Problem>,
-    /// The record that the row names, also if it is invalid or has no quantity.
+    /// The record that the row refers to, even if the row is invalid or has no quantity.
     pub(crate) name: Option<RecordName>,
     /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any
     /// warehouse.
     pub(crate) guesses: Vec<RecordName>,
-    /// A hash of all cells.
     pub(crate) cells_hash: u64,
     pub(crate) warnings: Vec<Problem>,
 }
@@ -29,7 +28,7 @@ impl<T> RowEntry<T> {
         self.content.as_ref().ok()?.as_ref()
     }
 
-    /// Its name, or else the guesses.
+    /// Returns the row's name, or the guessed names if it has none.
     pub(crate) fn names(&self) -> impl Iterator<Item = &RecordName> {
         self.name.iter().chain(&self.guesses)
     }
@@ -63,13 +62,13 @@ pub(crate) struct Row {
     pub(crate) product_id: Option<Id>,
     pub(crate) quantity: Option<Quantity>,
     pub(crate) expected: Option<Quantity>,
-    /// The first column that shows units of open orders among the quantity.
+    /// The first column that shows that part of the quantity is in open orders.
     pub(crate) committed: Option<ColumnUnits>,
-    /// The first column that shows units among the quantity that are not for sale.
+    /// The first column that shows that part of the quantity is not for sale.
     pub(crate) unavailable: Option<ColumnUnits>,
 }
 
-/// Some of the units of a row, and the position of their column.
+/// A part of a row's quantity, and the position of the column that lists it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ColumnUnits {
     pub(crate) position: usize,

@@ -3,7 +3,8 @@
 pub(super) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that share one total quantity; \
     give each SKU a row of its own";
 
-/// Whether this is like `TEE-S,TEE-M` or `TEE-S; TEE-M`, and unlike `6,5Y` and `CAP, red`.
+/// Whether a cell lists several SKUs, as Etsy does for a listing with variations. Matches
+/// `TEE-S,TEE-M` and `TEE-S; TEE-M`, but not `6,5Y` or `CAP, red`.
 pub(super) fn is_sku_list(text: &str) -> bool {
     let mut separators = text.match_indices([',', ';', '|']);
     separators.any(|(position, separator)| {
@@ -18,7 +19,8 @@ pub(super) fn is_sku_list(text: &str) -> bool {
     })
 }
 
-/// Sizes and volumes have one or two decimals.
+/// Whether the separator between these parts is a decimal mark. Sizes and volumes have one or two
+/// decimals.
 fn is_decimal_mark(before: &str, after: &str) -> bool {
     let decimals = after.bytes().take_while(u8::is_ascii_digit).count();
     before.ends_with(|last: char| last.is_ascii_digit()) && (1..=2).contains(&decimals)

@@ -9,7 +9,7 @@ use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
 
 use crate::files::error::FileError;
 
-/// How many bytes at the start of a file decide about its encoding.
+/// How many bytes at the start of a file are examined to detect its encoding.
 const ENCODING_SAMPLE_BYTES: u64 = 64 * 1024;
 
 /// The first bytes of files that are mistaken for CSV.
@@ -76,7 +76,7 @@ impl Source {
         self.length
     }
 
-    /// How many bytes the present reader has taken.
+    /// How many bytes the current reader has consumed.
     pub(crate) fn position(&self) -> u64 {
         (&self.file).stream_position().unwrap_or_default()
     }

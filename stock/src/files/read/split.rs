@@ -1,17 +1,17 @@
-//! Splits lines into cells, in each of the ways in which programs write quotes.
+//! Splits lines into cells, in each of the quoting styles that programs use.
 //!
-//! CSV libraries know one way, and accept anything: an unclosed quote takes all further rows with
-//! it.
+//! CSV libraries support only one style and accept any input, so an unclosed quote would swallow
+//! all the remaining rows.
 
 /// How a program writes quotes. Spaces around a quoted cell are padding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QuoteStyle {
     /// RFC 4180: a quote inside a quoted cell is written twice.
     Csv,
-    /// It may also follow a backslash, as PHP and MySQL write it.
+    /// A quote inside a cell may also be escaped with a backslash, as PHP and MySQL do.
     Backslash,
-    /// It is written as it is. Only a quote before a delimiter or at the end of a line closes the
-    /// cell.
+    /// A quote inside a cell is not escaped. Only a quote before a delimiter or at the end of a
+    /// line closes the cell.
     Undoubled,
     /// A cell is plain text unless it is quoted properly within its line.
     Mixed,
@@ -33,7 +33,7 @@ pub(super) enum SplitError {
 pub(super) struct Splitter {
     delimiter: char,
     style: QuoteStyle,
-    /// They keep the padding inside their quotes.
+    /// The cells so far, including any padding inside their quotes.
     pub(super) cells: Vec<String>,
     /// The start of a quoted cell that earlier lines have left open.
     open: Option<String>,
@@ -59,8 +59,8 @@ impl Splitter {
         Ok(())
     }
 
-    /// Takes the first cell of a text. Returns the rest, which is empty or begins with the
-    /// delimiter.
+    /// Consumes the first cell of `text`. Returns the rest, which is either empty or starts with
+    /// the delimiter.
     fn take_cell<'a>(&mut self, text: &'a str) -> Result<&'a str, SplitError> {
         let inside = match (&self.open, self.unpadded(text).strip_prefix('"')) {
             (Some(_), _) => text,

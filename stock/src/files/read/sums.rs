@@ -1,4 +1,4 @@
-//! Recognises the row of sums below a list.
+//! Recognises the totals row at the bottom of a list.
 
 use crate::domain::operation::Quantity;
 
@@ -8,8 +8,8 @@ pub(super) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; dele
 pub(super) const TOTALS_ROW_WARNING: &str = "the row may be a totals row, because its quantity is the sum of the rows above; if so, \
      delete it";
 
-/// NOTE: the export marks SKUs that are one of these, so a further label would make earlier exports
-/// invalid.
+/// NOTE: the export escapes SKUs that match one of these labels, so adding a label would make
+/// earlier exports invalid.
 const TOTALS_LABELS: [&str; 7] = [
     "total",
     "totals",
@@ -20,7 +20,7 @@ const TOTALS_LABELS: [&str; 7] = [
     "gesamt",
 ];
 
-/// Parts of other labels.
+/// Words that suggest a totals row when they appear anywhere in a cell.
 const TOTAL_WORDS: [&str; 13] = [
     "total",
     "totaal",
@@ -58,7 +58,7 @@ impl RunningTotal {
     }
 }
 
-/// Whether a cell is what a row of sums has in the place of a SKU.
+/// Whether a cell is a label like `Total`, which a totals row has instead of a SKU.
 pub(super) fn is_totals_label(cell: &str) -> bool {
     let text = cell.trim_end_matches(':');
     TOTALS_LABELS
@@ -66,13 +66,13 @@ pub(super) fn is_totals_label(cell: &str) -> bool {
         .any(|label| label.eq_ignore_ascii_case(text))
 }
 
-/// Whether a cell may be such a label.
+/// Whether a cell contains one of the [`TOTAL_WORDS`], and so might label a totals row.
 pub(super) fn has_total_word(cell: &str) -> bool {
     let text = cell.to_lowercase();
     TOTAL_WORDS.iter().any(|word| text.contains(word))
 }
 
-/// Whether a row without a SKU is a row of sums.
+/// Whether a row without a SKU is a totals row.
 pub(super) fn is_unnamed_totals_row(
     cells: &[&str],
     quantity: Option<Quantity>,

@@ -1,7 +1,7 @@
 //! The rows of a file as cells of text.
 //!
-//! A row is read as CSV. If that fails or gives the wrong number of cells, the other styles of
-//! quotes are tried. The header decides which reading is right.
+//! Each row is first read as CSV. If that fails or gives the wrong number of cells, the other
+//! quoting styles are tried, and the result is checked against the header.
 
 use super::columns::{Columns, Role};
 use super::lines::{LineReader, MAX_ROW_BYTES};
@@ -11,10 +11,10 @@ use super::source::Source;
 use super::split::{QuoteStyle, SplitError, Splitter};
 use crate::files::error::FileError;
 
-/// Most lines of a row whose quotes are not those of CSV.
+/// How many lines a row with non-CSV quoting may span.
 const MAX_REPAIRED_LINES: usize = 500;
 
-/// A reader of the rows that have any text.
+/// Reads rows of text cells, skipping blank rows.
 #[derive(Debug)]
 pub(super) struct Table {
     lines: LineReader,
@@ -25,9 +25,9 @@ pub(super) struct Table {
 /// The text of one row.
 #[derive(Debug)]
 pub(super) struct TextRow {
-    /// The line in which it begins.
+    /// The line on which the row starts.
     pub(super) line: u64,
-    /// How many lines it has.
+    /// How many lines the row spans.
     lines: usize,
     cells: Vec<String>,
     pub(super) quote_issue: Option<QuoteIssue>,
@@ -36,14 +36,15 @@ pub(super) struct TextRow {
 /// What is unusual about the quotes of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QuoteIssue {
-    /// They are not those of CSV, but another style gives cells that fit the header.
+    /// The quoting is not valid CSV, but another style gives cells that fit the header.
     Repaired,
     /// No style gives cells that fit.
     Broken,
-    /// A quoted cell has lines that look like rows. If they are, this row has values of another
-    /// one.
+    /// A quoted cell has lines that look like rows. If they really are rows, this row has picked up
+    /// another row's values.
     HoldsRows,
-    /// Likewise, but it is less likely, or the values of this row are right in any case.
+    /// Like `HoldsRows`, but either embedded rows are less likely, or this row's values are correct
+    /// regardless.
     MayHoldRows,
 }
 
@@ -82,7 +83,7 @@ impl Table {
         })
     }
 
-    /// The next row. `columns` is `None` up to the header.
+    /// Reads the next row. Pass `None` for `columns` until the header has been read.
     pub(super) fn next_row(
         &mut self,
         columns: Option<&Columns>,
@@ -128,8 +129,8 @@ impl Table {
         Ok(row)
     }
 
-    /// The next row in one style. `None` if its quotes are broken, or are not closed within so many
-    /// lines.
+    /// Reads the next row in the given style. Returns `None` if its quotes are broken, or are not
+    /// closed within `max_lines`.
     fn read_in_style(
         &mut self,
         style: QuoteStyle,
@@ -172,8 +173,8 @@ impl Table {
         }
     }
 
-    /// The next row in another style than CSV. All styles that fit the header must agree on its
-    /// values, and none of these may contain a quote.
+    /// Tries to read the next row in the non-CSV styles. All styles that fit the header must agree
+    /// on the imported values, and none of those values may contain a quote.
     fn read_repaired_row(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
         let max_lines = self.max_row_lines(columns)?;
         let mut fitting = Vec::new();
@@ -194,7 +195,8 @@ impl Table {
         Ok(fitting.into_iter().next().filter(|_| is_sure))
     }
 
-    /// How many lines come before the second one that is a complete row by itself.
+    /// Limits how many lines the next row can span: it must end before the second line that is a
+    /// complete row by itself.
     fn max_row_lines(&mut self, columns: &Columns) -> Result<usize, FileError> {
         let mut complete = 0;
         for distance in 0..MAX_REPAIRED_LINES {
@@ -210,8 +212,8 @@ impl Table {
         Ok(MAX_REPAIRED_LINES)
     }
 
-    /// Whether a quote at the start of one title and at the end of a later one has joined several
-    /// rows.
+    /// Detects rows that were accidentally joined into one cell, because one item's title starts
+    /// with a quote and a later title ends with one.
     fn detect_embedded_rows(
         &mut self,
         row: &TextRow,

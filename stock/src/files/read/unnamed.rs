@@ -1,4 +1,4 @@
-//! Advice for a file in which no row has a SKU. Another column may name its articles.
+//! Advice for a file in which no row has a SKU. Another column may identify its items.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -10,7 +10,8 @@ use super::sums;
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 
-/// The search for a column that has a valid name of its own in each row with a quantity.
+/// Looks for a column that could identify the items if no row has a SKU. Every row with a quantity
+/// must have a valid, unique value in that column.
 pub(super) struct NameSearch<'a> {
     columns: &'a Columns,
     has_named_row: bool,
@@ -61,7 +62,7 @@ impl<'a> NameSearch<'a> {
         });
     }
 
-    /// What to do about a row without a name.
+    /// Returns the advice for a row that has neither a SKU nor a variant id.
     pub(super) fn into_advice(self) -> String {
         if self.has_named_row {
             return "give the item a SKU, or skip such rows with --skip-invalid".into();

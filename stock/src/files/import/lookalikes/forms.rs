@@ -6,16 +6,16 @@ use unicode_normalization::UnicodeNormalization as _;
 use crate::files::read::escape::INVISIBLE_CHARS;
 use crate::files::read::number::{MAX_SPREADSHEET_DIGITS, is_digits};
 
-/// Encodings in which programs open UTF-8 by mistake.
+/// Encodings that programs wrongly assume when they open a UTF-8 file.
 const MISTAKEN_ENCODINGS: [&Encoding; 4] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACINTOSH];
 
 const DASHES: [char; 5] = ['\u{2010}', '\u{2012}', '–', '—', '−'];
 
-/// Marks that cling to a SKU when it is copied from a sentence or a list. `+` is none of them,
-/// because `S21+` is another article than `S21`.
+/// Punctuation that gets copied along with a SKU from a sentence or a list. `+` is not included,
+/// because `S21+` and `S21` are different items.
 const STRAY_PUNCTUATION: [char; 10] = ['.', ',', ';', ':', '!', '*', '-', '_', '"', '\''];
 
-/// How the months begin in English, and in German.
+/// The first letters of each month's name in English and German.
 const MONTH_PREFIXES: [&[&str]; 12] = [
     &["jan"],
     &["feb"],
@@ -31,10 +31,11 @@ const MONTH_PREFIXES: [&[&str]; 12] = [
     &["dec", "dez"],
 ];
 
-/// Two numbers of a date, the smaller one first: countries disagree on their order.
+/// Two numbers from a date, such as day and month. They are sorted, because countries write them in
+/// different orders.
 pub(super) type DateKey = [u64; 2];
 
-/// What a new SKU may look like.
+/// A key under which similar SKUs compare equal.
 pub(super) enum SkuForm {
     /// Its [`normalized`] text.
     Text(String),
@@ -42,7 +43,7 @@ pub(super) enum SkuForm {
     Date(DateKey),
 }
 
-/// The forms of the new SKUs that may be this one.
+/// Returns the forms that a mistyped or mangled copy of this SKU could have.
 pub(super) fn damaged_forms(known: &str) -> Vec<SkuForm> {
     let text = normalized(known);
     let mut texts = Vec::new();
@@ -75,8 +76,8 @@ pub(super) fn damaged_forms(known: &str) -> Vec<SkuForm> {
     texts.into_iter().map(SkuForm::Text).chain(date).collect()
 }
 
-/// The same text for SKUs that differ only in case, encoding, invisible characters, punctuation
-/// at their ends, or the spelling of a number.
+/// Normalizes a SKU, so that SKUs compare equal if they differ only in case, encoding, invisible
+/// characters, punctuation at their ends, or the spelling of a number.
 pub(super) fn normalized(sku: &str) -> String {
     let text = if sku.is_ascii() {
         sku.to_ascii_lowercase()
@@ -91,8 +92,8 @@ pub(super) fn normalized(sku: &str) -> String {
     text.trim_start_matches('0').to_owned()
 }
 
-/// The date in a text like `01-Feb`, `2026-02-01` or `1.2.2026`, which a spreadsheet makes of `1-2`
-/// or `FEB1`.
+/// Extracts the date from text like `01-Feb`, `2026-02-01` or `1.2.2026`. Spreadsheets turn SKUs
+/// such as `1-2` or `FEB1` into these dates.
 pub(super) fn date_key_of(sku: &str) -> Option<DateKey> {
     match date_parts(sku)?[..] {
         [first, second] if first.is_month || second.is_month => {
@@ -104,7 +105,7 @@ pub(super) fn date_key_of(sku: &str) -> Option<DateKey> {
     }
 }
 
-/// Makes `KÄSE` of `KÃ„SE`.
+/// Repairs UTF-8 that was decoded with the wrong encoding, turning `KÃ„SE` back into `KÄSE`.
 fn repair_encoding(text: &str) -> Option<String> {
     MISTAKEN_ENCODINGS.iter().find_map(|encoding| {
         let (bytes, _, is_lossy) = encoding.encode(text);
@@ -113,8 +114,8 @@ fn repair_encoding(text: &str) -> Option<String> {
     })
 }
 
-/// The plain spelling of a number like `+90,750` or `12e3`. Plain digits stay as they are, however
-/// many.
+/// Rewrites a number like `+90,750` or `12e3` in plain notation. Returns `None` for plain digits,
+/// which stay unchanged however long they are.
 fn canonical_number(text: &str) -> Option<String> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b"+-.,e".contains(&byte);
     if is_digits(text) || !text.bytes().all(is_part) {
@@ -127,11 +128,11 @@ fn canonical_number(text: &str) -> Option<String> {
 #[derive(Clone, Copy)]
 struct DatePart {
     number: u64,
-    /// Whether it was the name of a month.
+    /// Whether this part was written as a month name.
     is_month: bool,
 }
 
-/// The numbers and months of a short text that has nothing else.
+/// Splits a short text into numbers and month names. Returns `None` if it contains anything else.
 fn date_parts(text: &str) -> Option<Vec<DatePart>> {
     if text.len() > "September 30, 2026".len() {
         return None;
@@ -159,7 +160,7 @@ fn date_parts(text: &str) -> Option<Vec<DatePart>> {
     has_month.then_some(parts)
 }
 
-/// A spreadsheet shows `1-2026` as `Jan-26`.
+/// Shortens years to two digits, because a spreadsheet shows `1-2026` as `Jan-26`.
 fn date_key(first: u64, second: u64) -> DateKey {
     let short = |number: u64| if number > 1900 { number % 100 } else { number };
     let mut date = [short(first), short(second)];

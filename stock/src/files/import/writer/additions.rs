@@ -11,8 +11,8 @@ use crate::files::import::plan::{Plan, RowOutcome};
 use crate::files::read::columns::Columns;
 use crate::inventory::{Error, Inventory};
 
-/// Adds the units of each plan to its record, which must exist. Another import of the same delivery
-/// may be faster.
+/// Adds the units of each plan to its record, which must exist. A concurrent import of the same
+/// delivery may book a record first.
 pub(super) async fn add_all(
     inventory: &Inventory,
     columns: &Columns,
@@ -54,8 +54,8 @@ pub(super) async fn add_all(
                 Err(error) => return Err(error),
             }
         }
-        // A sale keeps some rows locked at each attempt. So only attempts without any progress
-        // count.
+        // Count only attempts that made no progress, because during a sale some rows are locked on
+        // every attempt.
         failures += u32::from(pending.len() == count);
         match last_error {
             Some(error) if failures == MAX_ATTEMPTS => return Err(error),

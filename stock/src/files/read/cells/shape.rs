@@ -21,7 +21,7 @@ const SHORT_ROW_WARNING: &str = "this value is read as the quantity, but the row
     header; if the value belongs to another column, add the missing cells";
 
 impl RowCells<'_> {
-    /// Rejects a row whose cells are in wrong columns, or may be.
+    /// Rejects a row whose cells may be in the wrong columns.
     pub(super) fn check_shape(&self) -> Result<(), Problem> {
         match self.quote_issue {
             Some(QuoteIssue::Broken) => return Err(self.row_problem(BROKEN_QUOTES_ERROR)),
@@ -63,7 +63,8 @@ impl RowCells<'_> {
         Some(self.row_problem(cause))
     }
 
-    /// Shows the cell that a new record would get its stock from.
+    /// Warns about a row with too few cells, quoting the cell that a new record would get its stock
+    /// from.
     fn short_row_warning(&self) -> Problem {
         let quantity = self.position(Role::Quantity);
         let is_uncounted = self.text(quantity).is_empty();

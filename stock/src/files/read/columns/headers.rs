@@ -8,10 +8,11 @@ pub(super) const SKU_HEADERS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSE_HEADERS: &[&str] =
     &["warehouse", "warehouseid", "sourcecode", "location"];
 
-/// Other headers of warehouses, such as Zoho's. Such a column is read only with `--column`.
+/// More headers that mean a warehouse, such as Zoho's. These columns are only read if the user
+/// selects them with `--column`.
 ///
-/// NOTE: several places in such a column stop a delivery, so a further header would break scripts.
-/// Add it to [`LOCATION_WORDS`], which only cause a warning.
+/// NOTE: a delivery fails if one of these columns lists several locations, so adding a header here
+/// would break scripts. Add it to [`LOCATION_WORDS`] instead, which only causes a warning.
 pub(super) const LOCATION_HEADERS: &[&str] = &[
     "warehousename",
     "warehousecode",
@@ -22,14 +23,14 @@ pub(super) const LOCATION_HEADERS: &[&str] = &[
     "stocklocation",
 ];
 
-/// Words for a place, anywhere in a header.
+/// Words that suggest a location when they appear anywhere in a header.
 const LOCATION_WORDS: &str = "warehouse whse location store shop branch site destination depot outlet \
     facility shipto deliverto";
 
-/// Endings that can be joined to such a word, as in `storeid`.
+/// Suffixes that may be attached to one of the [`LOCATION_WORDS`], as in `storeid`.
 const LOCATION_SUFFIXES: [&str; 6] = ["", "s", "name", "code", "id", "no"];
 
-/// Words that make such a header mean something else, as in `Store price` or `Bin location`.
+/// Words that show that a header does not name a location, as in `Store price` or `Bin location`.
 const NON_LOCATION_WORDS: &str = "price cost qty quantity units count available hand date url category view \
     enabled bin shelf aisle rack";
 
@@ -40,10 +41,12 @@ const MISSING_UNIT_WORDS: &str =
 /// Words for units that have arrived, but cannot be sold.
 const DAMAGED_UNIT_WORDS: &str = "damage damaged damages broken defective rejected";
 
-/// Words that make such a header mean something else, as in WooCommerce's `Backorders allowed?`.
+/// Words that show that a header does not count missing or damaged units, as in WooCommerce's
+/// `Backorders allowed?`.
 const NON_UNIT_WORDS: &str = "allow allowed date id code reason price cost value amount";
 
-/// Units that were counted. Beside such a column, a level is the stock before the count.
+/// Headers for counted units. If a file has one, its stock level column is read as the stock before
+/// the count.
 pub(super) const COUNT_HEADERS: &[&str] = &["counted", "onhandnew"];
 
 pub(super) const LEVEL_HEADERS: &[&str] = &[
@@ -57,14 +60,14 @@ pub(super) const LEVEL_HEADERS: &[&str] = &[
     "variantinventoryqty",
 ];
 
-/// The SKU of eBay and the quantity of Wix. They are read only if a row has none of the usual
-/// headers.
+/// eBay's SKU header and Wix's quantity header, which are only used if none of the usual headers is
+/// present.
 pub(super) const FALLBACK_SKU_HEADERS: &[&str] = &["customlabelsku"];
 pub(super) const FALLBACK_LEVEL_HEADERS: &[&str] = &["inventory"];
 
 pub(super) const EXPECTED_HEADERS: &[&str] = &["expected", "expectedstock"];
 
-/// Headers that show a file of `stock export`, also if some of its columns were deleted.
+/// Headers that identify a file from `stock export`, even if some columns were deleted.
 pub(super) const EXPORT_HEADERS: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
 
 /// [`EXPORT_HEADERS`] without `Reserved stock`, which other systems write beside their sellable
@@ -99,9 +102,10 @@ pub(super) const AVAILABLE_HEADERS: &[&str] = &[
     "salablequantity",
 ];
 
-/// Columns that say whether a system counts an article, each with its word for "no".
+/// Headers of columns that say whether a system tracks an item's stock, each with the value that
+/// means "no".
 pub(super) const TRACKER_HEADERS: &[(&str, &str)] = &[
-    // Shopify leaves this cell empty for an article that it does not count.
+    // Shopify leaves this cell empty for an item that it does not track.
     ("variantinventorytracker", ""),
     // Medusa writes `false`.
     ("variantmanageinventory", "false"),
@@ -111,10 +115,11 @@ pub(super) const TRACKER_HEADERS: &[(&str, &str)] = &[
     ("trackstock", "n"),
 ];
 
-/// The ids of another system. A message offers them if no row has a SKU.
+/// Headers of another system's ids. If no row has a SKU, the error suggests using one as the
+/// variant id.
 pub(super) const FOREIGN_ID_HEADERS: &[&str] = &["id", "variantid", "itemnumber"];
 
-/// Other names of an article, which a message offers likewise.
+/// Headers of other item identifiers. If no row has a SKU, the error suggests using one as the SKU.
 pub(super) const SKU_SUBSTITUTE_HEADERS: &[&str] = &[
     "id",
     "variantid",
@@ -128,8 +133,8 @@ pub(super) const SKU_SUBSTITUTE_HEADERS: &[&str] = &[
     "gtin",
 ];
 
-/// Words for units that have arrived, the best figure first. Each group has a stem that counts only
-/// together with one of [`QUANTITY_WORDS`], as in `Ship Qty`.
+/// Words for units that have arrived, with the most reliable first. Each group also has a stem,
+/// which only matches together with one of [`QUANTITY_WORDS`], as in `Ship Qty`.
 const ARRIVAL_WORDS: &[(&[&str], &str)] = &[
     (&["accepted"], "accept"),
     (&["received", "recd", "recvd", "rcvd"], "recei"),
@@ -139,18 +144,21 @@ const ARRIVAL_WORDS: &[(&[&str], &str)] = &[
 
 const QUANTITY_WORDS: &[&str] = &["qty", "quantity", "units"];
 
-/// Words that make a header mean something else, as in `Date received` or `Cartons shipped`.
+/// Words that show that a header does not count delivered units, as in `Date received` or `Cartons
+/// shipped`.
 const NON_ARRIVAL_WORDS: &str = "date time id status warehouse cost price value amount weight per to \
     not previously already short damaged shipping box boxes carton cartons case cases pack packs \
     pallet pallets parcel parcels";
 
-/// Likewise at the end of a header, as in `Received on`.
+/// Like [`NON_ARRIVAL_WORDS`], but only at the end of a header, as in `Received on`.
 const NON_ARRIVAL_LAST_WORDS: &str = "at on by from via";
 
-/// How the headers of Loyverse and Square begin, before the name of a store.
+/// Loyverse and Square name their quantity columns with one of these prefixes, followed by the
+/// store's name.
 const PER_STORE_HEADER_PREFIXES: &[&str] = &["instock[", "currentquantity", "newquantity"];
 
-/// Makes `On hand (new)`, `On hand（new）`, `on_hand_new` and `OnHandNew*` the same.
+/// Normalizes a header, so that `On hand (new)`, `On hand（new）`, `on_hand_new` and `OnHandNew*`
+/// compare equal.
 pub(super) fn simplified(header: &str) -> String {
     let matters = |character: &char| {
         !character.is_whitespace()
@@ -170,8 +178,8 @@ pub(super) fn may_have_units(header: &str) -> bool {
             .any(|start| header.starts_with(start))
 }
 
-/// How surely a header speaks of the units that a delivery has brought: 0 is the surest. `None` if
-/// it does not.
+/// Ranks how reliably a header refers to delivered units, with 0 as the most reliable. Returns
+/// `None` if the header means something else.
 pub(super) fn arrival_rank(header: &str) -> Option<usize> {
     // `Received to date` is a number of units.
     let text = spaced_words(header).replace(" to date ", " ");
@@ -187,8 +195,8 @@ pub(super) fn arrival_rank(header: &str) -> Option<usize> {
     })
 }
 
-/// Whether a column may name the place that each row is for. A header such as `Store 12`,
-/// `Warehouse Stock` or `Low stock [Store]` has a figure for one place instead.
+/// Whether a column may give each row's location. Headers such as `Store 12`, `Warehouse Stock` or
+/// `Low stock [Store]` do not qualify, because they hold a figure for a single location.
 pub(super) fn may_name_locations(header: &str) -> bool {
     let before_brackets = header.split(" [").next().unwrap_or_default();
     let text = spaced_words(before_brackets);
@@ -226,14 +234,15 @@ pub(super) fn mentions_units(header: &str) -> bool {
     has_any_word(&spaced_words(header), words)
 }
 
-/// Whether a text of [`spaced_words`] has one of these words.
+/// Whether `text`, as returned by [`spaced_words`], contains any of the space-separated `words`.
 fn has_any_word(text: &str, words: &str) -> bool {
     words
         .split(' ')
         .any(|word| text.contains(&format!(" {word} ")))
 }
 
-/// Makes ` qty recd ` of `QtyRec'd`, `qty_recd` and `Qty. Recd`.
+/// Splits a header into lowercase words surrounded by spaces, so `QtyRec'd`, `qty_recd` and `Qty.
+/// Recd` all become ` qty recd `.
 fn spaced_words(header: &str) -> String {
     let mut text = String::from(" ");
     let mut previous = ' ';
@@ -251,8 +260,8 @@ fn spaced_words(header: &str) -> String {
     text + " "
 }
 
-/// Whether WooCommerce adds this column when it meets the first product that needs it. Earlier rows
-/// lack the cell.
+/// Whether WooCommerce adds this column only once it reaches the first product that needs it, so
+/// that earlier rows lack the cell.
 pub(super) fn is_added_on_demand(header: &str) -> bool {
     let mut words = header.split_whitespace();
     let first = words.next().unwrap_or_default().to_lowercase();

@@ -11,11 +11,11 @@ use super::headers::{
 use super::{AVAILABLE_COLUMN_NAME, Columns, ImportMode, Role};
 use crate::files::error::{quoted, shell_argument};
 
-/// How many columns a message offers for the quantity.
+/// How many columns an error suggests for the quantity.
 const MAX_SUGGESTED_COLUMNS: usize = 6;
 
-/// Follows the advice to name the column of quantities. An unknown header, such as `received`, may
-/// mean a delivery.
+/// Appended to the advice to choose a quantity column, because an unknown header such as `received`
+/// may mean that the file is a delivery.
 const DELIVERY_HINT: &str =
     "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
@@ -67,8 +67,9 @@ impl Columns {
         self.has_any_header(EXPORT_ONLY_HEADERS)
     }
 
-    /// The columns that may name an article, each with the role that it would get. Ids come first.
-    /// A delivery has none, because its `ID` is the supplier's, or the number of a line.
+    /// Returns the columns that could identify an item, each with the role that it would get. Ids
+    /// come first. Returns nothing for a delivery, whose `ID` column holds the supplier's id or a
+    /// line number.
     pub(crate) fn identifier_columns(&self) -> impl Iterator<Item = (Role, usize)> {
         let with_role = |role, headers| {
             let positions = self.unassigned_with_header(headers).into_iter();
@@ -79,8 +80,8 @@ impl Columns {
             .filter(|_| self.mode != ImportMode::Delivery)
     }
 
-    /// For a delivery, adds the advice to ignore this column of ids, which is probably the
-    /// supplier's.
+    /// For a delivery, appends the advice to ignore this id column, because it probably holds the
+    /// supplier's ids.
     pub(crate) fn with_supplier_id_advice(&self, role: Role, cause: impl Display) -> String {
         let can_be_ignored = match role {
             Role::VariantId => self.position(Role::Sku).is_some(),
@@ -93,7 +94,8 @@ impl Columns {
         format!("{cause}. If these ids are the supplier's, ignore them with --column {name}=")
     }
 
-    /// The columns without a role whose headers speak of units that have arrived, the surest first.
+    /// Returns the unassigned columns whose headers suggest delivered units, with the most reliable
+    /// first.
     pub(in crate::files::read) fn arrival_columns(&self) -> Vec<usize> {
         let unread = (0..self.headers.len()).filter(|at| !self.positions.contains(&Some(*at)));
         let ranked = unread.filter_map(|at| Some((arrival_rank(&self.headers[at])?, at)));
@@ -124,8 +126,8 @@ impl Columns {
         })
     }
 
-    /// What to do about a file without a column of quantities. A delivery is offered no stock
-    /// level.
+    /// Returns advice for a file without a quantity column. For a delivery, it never suggests a
+    /// stock level column.
     pub(super) fn advice_for_quantities(&self) -> String {
         match self.mode {
             ImportMode::Delivery => match self.arrival_columns().first() {

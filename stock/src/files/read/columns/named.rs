@@ -4,7 +4,8 @@ use std::str::FromStr;
 
 use super::{AVAILABLE_COLUMN_NAME, Role};
 
-/// A column that the user names: `quantity=Bestand`. Without a header, no column has this role.
+/// A parsed `--column` value, such as `quantity=Bestand`. An empty header means that no column gets
+/// this role.
 #[derive(Debug, Clone)]
 pub(crate) struct NamedColumn {
     pub(super) role: Role,
@@ -18,7 +19,7 @@ impl NamedColumn {
         self.role == Role::Quantity
     }
 
-    /// Its name in `--column`, if only a count can have such a column.
+    /// Returns the column's name in `--column` if it is only allowed in a stock count.
     pub(crate) fn count_only_name(&self) -> Option<&'static str> {
         match self.role {
             _ if self.header.is_empty() => None,

@@ -6,7 +6,8 @@ use super::{Columns, Role};
 use crate::files::error::quoted;
 use crate::files::read::quantity_words::may_be_units;
 
-/// How many unread columns are listed, unless more of them may get a warning.
+/// How many unread columns to list. Columns that may get a warning are always listed, even beyond
+/// this limit.
 const MAX_LISTED_COLUMNS: usize = 10;
 
 /// How many columns are checked for each kind of warning.

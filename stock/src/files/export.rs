@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use super::read::escape::escape_sku;
+use super::read::sku_cell::escape_sku;
 use crate::domain::sku::WithSku;
 use crate::inventory::{Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};

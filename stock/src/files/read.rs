@@ -1,28 +1,23 @@
 //! Turns a file into rows of checked values. It needs no database.
 //!
 //! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and
-//! `columns`, `file`, `reader`, `rows` and `cells` (values). `number`, `escape`, `quantity_words`,
-//! `sku_lists` and `sums` judge single cells. `unnamed` has the advice for rows without a SKU, and
-//! `places` for warehouses that are not read. `arrivals` finds an ambiguous delivery.
+//! `columns`, `file`, `reader`, `rows` and `cells` (values). `number`, `sku_cell` and `sums`
+//! interpret single cells, and `searches` finds unread columns that the user may have meant.
 
-mod arrivals;
 mod cells;
 pub(super) mod columns;
-pub(super) mod escape;
 pub(super) mod file;
 mod header;
 mod lines;
 pub(super) mod number;
 pub(super) mod options;
-mod places;
-mod quantity_words;
 pub(super) mod reader;
 pub(super) mod rows;
-mod sku_lists;
+mod searches;
+pub(super) mod sku_cell;
 pub(super) mod source;
 mod split;
 mod sums;
 mod table;
 #[cfg(test)]
 mod tests;
-mod unnamed;

@@ -1,25 +1,24 @@
-//! Turns the cells of one row into values. `shape` checks that they are in their columns.
+//! Checks that the cells of one row are in their columns, and turns them into values.
 //!
 //! NOTE: a cause should not contain the value, because rows with the same cause share a message.
-
-mod shape;
 
 use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use super::columns::{Columns, Role};
-use super::escape::unescape_sku;
 use super::file::StockFile;
-use super::number::{NumberError, has_plus, may_be_rounded, parse_whole_number};
+use super::number::{
+    NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus, is_one_of, may_be_rounded,
+    means_some_units, parse_whole_number,
+};
 use super::options::Negative;
-use super::quantity_words::{NO_QUANTITY_WORDS, SOLD_OUT_WORDS, is_one_of, means_some_units};
 use super::rows::{ColumnUnits, RecordName, Row, RowEntry};
-use super::sku_lists;
+use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::sums::{self, RunningTotal};
 use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
-use crate::files::error::Problem;
+use crate::files::error::{Problem, quoted};
 
 const MISSING_SKU_ERROR: &str = "the row has a quantity, but no SKU or variant_id";
 
@@ -40,6 +39,21 @@ const EMPTY_CELL_HINT: &str = "an empty cell leaves the item unchanged, and 0 me
 
 const ROUNDED_NUMBER_WARNING: &str = "the number's last digits are missing, and are read as zeros; if a \
     spreadsheet has rounded it, format the column as plain numbers";
+
+const BROKEN_QUOTES_ERROR: &str = "a quote is never closed, or text follows it; double any quote inside a \
+    quoted cell, or add --quotes text if the file does not quote its cells";
+
+const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes text if its quotes belong \
+    to the text, or --quotes csv if it is one cell";
+
+const EMBEDDED_ROWS_WARNING: &str = "a quoted cell may hold whole rows, which are not read; add --quotes \
+    text if its quotes belong to the text, or --quotes csv if it is one cell";
+
+const REPAIRED_QUOTES_WARNING: &str =
+    "a quote is not closed or not doubled, so it is read as text; check that the file is complete";
+
+const SHORT_ROW_WARNING: &str = "this value is read as the quantity, but the row has fewer cells than the \
+    header; if the value belongs to another column, add the missing cells";
 
 /// The text of one row.
 pub(super) struct RowCells<'a> {
@@ -111,6 +125,57 @@ impl<'a> RowCells<'a> {
     /// Whether a row without a readable name may be meant for a record.
     pub(super) fn may_name_a_record(&self) -> bool {
         (self.check_shape().is_err() || self.has_name()) && !self.is_totals_row()
+    }
+
+    /// Rejects a row whose cells may be in the wrong columns.
+    fn check_shape(&self) -> Result<(), Problem> {
+        match self.quote_issue {
+            Some(QuoteIssue::Broken) => return Err(self.row_problem(BROKEN_QUOTES_ERROR)),
+            Some(QuoteIssue::HoldsRows) => return Err(self.row_problem(EMBEDDED_ROWS_ERROR)),
+            Some(QuoteIssue::Repaired | QuoteIssue::MayHoldRows) | None => {}
+        }
+        let headers = self.columns.headers();
+        let found = self.cells.len();
+        let expected = headers.len();
+        let unnamed = headers.iter().rev().take_while(|header| header.is_empty());
+        let mut beyond = self.cells.iter().skip(expected - unnamed.count());
+        let quotes = "a cell that contains the delimiter needs quotes";
+        let cause = if found > expected {
+            format!("expected {expected} cells, found {found}; {quotes}")
+        } else if let Some(lacking) = headers.get(found).filter(|_| !self.columns.can_read(found)) {
+            let lacking = quoted(lacking);
+            format!(
+                "the row ends before the column {lacking}; add the missing cells, or delete \
+                the row"
+            )
+        } else if beyond.any(|cell| !cell.is_empty()) {
+            format!("a value is in a column without a header; {quotes}")
+        } else {
+            return Ok(());
+        };
+        Err(self.row_problem(cause))
+    }
+
+    /// The warning for a row that is read although its shape is unusual.
+    fn shape_warning(&self) -> Option<Problem> {
+        let cause = match self.quote_issue {
+            Some(QuoteIssue::Repaired) => REPAIRED_QUOTES_WARNING,
+            Some(QuoteIssue::MayHoldRows) => EMBEDDED_ROWS_WARNING,
+            _ if !self.columns.is_complete(self.cells.len()) => {
+                return Some(self.short_row_warning());
+            }
+            _ => return None,
+        };
+        Some(self.row_problem(cause))
+    }
+
+    /// Warns about a row with too few cells, quoting the cell that a new record would get its stock
+    /// from.
+    fn short_row_warning(&self) -> Problem {
+        let quantity = self.position(Role::Quantity);
+        let is_uncounted = self.text(quantity).is_empty();
+        let expected = self.position(Role::Expected).filter(|_| is_uncounted);
+        self.problem(expected.or(quantity), SHORT_ROW_WARNING)
     }
 
     /// Guesses which variants a row without a readable name might refer to. If its cells are in the
@@ -207,8 +272,8 @@ impl<'a> RowCells<'a> {
         let mut warnings = Vec::new();
         if let (Some(sku), None) = (&row.name.sku, row.name.variant_id) {
             let position = self.position(Role::Sku);
-            if sku_lists::is_sku_list(sku.as_str()) {
-                warnings.push(self.problem(position, sku_lists::SKU_LIST_ERROR));
+            if is_sku_list(sku.as_str()) {
+                warnings.push(self.problem(position, SKU_LIST_ERROR));
             }
             if sums::has_total_word(sku.as_str()) && self.total_above.equals(row.quantity) {
                 warnings.push(self.problem(position, sums::TOTALS_ROW_WARNING));
@@ -273,9 +338,7 @@ impl<'a> RowCells<'a> {
             "" => Ok(None),
             text => match Sku::new(text) {
                 Ok(sku) => Ok(Some(sku)),
-                Err(_) if sku_lists::is_sku_list(text) => {
-                    Err(self.problem(position, sku_lists::SKU_LIST_ERROR))
-                }
+                Err(_) if is_sku_list(text) => Err(self.problem(position, SKU_LIST_ERROR)),
                 Err(error) => Err(self.problem(position, error.cause())),
             },
         }

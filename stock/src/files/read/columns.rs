@@ -2,8 +2,7 @@
 
 mod headers;
 mod hints;
-mod named;
-mod unread;
+mod roles;
 
 use std::fmt;
 
@@ -12,14 +11,12 @@ use self::headers::{
     EXPORT_ONLY_HEADERS, FALLBACK_LEVEL_HEADERS, FALLBACK_SKU_HEADERS, LEVEL_HEADERS, SKU_HEADERS,
     UNAVAILABLE_HEADERS, WAREHOUSE_HEADERS, is_added_on_demand, simplified,
 };
-pub(crate) use self::named::NamedColumn;
-use super::quantity_words::is_number;
+use self::roles::AVAILABLE_COLUMN_NAME;
+pub(crate) use self::roles::{NamedColumn, Role};
+use super::number::is_number;
 use crate::files::error::{Problem, quoted};
 
 const MAX_LISTED_HEADERS: usize = 60;
-
-/// The name in `--column` for a quantity that leaves out the units of open orders.
-const AVAILABLE_COLUMN_NAME: &str = "available";
 
 /// What the rows of a file are for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,39 +28,6 @@ pub(super) enum ImportMode {
     /// The quantities are added to the stock, and any columns of expected, committed or unavailable
     /// units are ignored.
     Delivery,
-}
-
-/// The meaning of a column.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
-    Sku,
-    VariantId,
-    Warehouse,
-    ProductId,
-    Quantity,
-    Expected,
-}
-
-impl Role {
-    const ALL: [Self; 6] = [
-        Self::Sku,
-        Self::VariantId,
-        Self::Warehouse,
-        Self::ProductId,
-        Self::Quantity,
-        Self::Expected,
-    ];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Sku => "sku",
-            Self::VariantId => "variant_id",
-            Self::Warehouse => "warehouse",
-            Self::ProductId => "product_id",
-            Self::Quantity => "quantity",
-            Self::Expected => "expected",
-        }
-    }
 }
 
 /// Why a row cannot be used as the header.

@@ -2,15 +2,13 @@
 
 use std::collections::HashMap;
 
-use super::arrivals::ArrivalSearch;
 use super::columns::{Columns, NamedColumn, Role};
 use super::header::Header;
 use super::number::{Decimal, proven_decimal};
 use super::options::Options;
-use super::places::{LocationSearch, UnreadLocations};
+use super::searches::{ArrivalSearch, LocationSearch, NameSearch, UnreadLocations};
 use super::source::Source;
 use super::table::Table;
-use super::unnamed::NameSearch;
 use crate::domain::operation::Id;
 use crate::files::error::{FileError, quoted};
 

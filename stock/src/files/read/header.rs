@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::columns::{Columns, HeaderMismatch, Role};
+use super::number::{is_number, may_be_units};
 use super::options::Options;
-use super::quantity_words::{is_number, may_be_units};
 use super::source::Source;
 use super::table::Table;
 use crate::files::error::{FileError, quoted};

@@ -5,8 +5,8 @@
 
 use super::columns::{Columns, Role};
 use super::lines::{LineReader, MAX_ROW_BYTES};
+use super::number::may_be_units;
 use super::options::Quotes;
-use super::quantity_words::may_be_units;
 use super::source::Source;
 use super::split::{QuoteStyle, SplitError, Splitter};
 use crate::files::error::FileError;

@@ -3,8 +3,8 @@
 use encoding_rs::{Encoding, MACINTOSH, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::files::read::escape::INVISIBLE_CHARS;
 use crate::files::read::number::{MAX_SPREADSHEET_DIGITS, is_digits};
+use crate::files::read::sku_cell::INVISIBLE_CHARS;
 
 /// Encodings that programs wrongly assume when they open a UTF-8 file.
 const MISTAKEN_ENCODINGS: [&Encoding; 4] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACINTOSH];

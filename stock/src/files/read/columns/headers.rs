@@ -2,7 +2,7 @@
 
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::files::read::escape::INVISIBLE_CHARS;
+use crate::files::read::sku_cell::INVISIBLE_CHARS;
 
 pub(super) const SKU_HEADERS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSE_HEADERS: &[&str] =

@@ -1,8 +1,42 @@
-//! The values of `--column`.
+//! The roles that a column can have, and the `--column` flag that assigns them.
 
 use std::str::FromStr;
 
-use super::{AVAILABLE_COLUMN_NAME, Role};
+/// The name in `--column` for a quantity that leaves out the units of open orders.
+pub(super) const AVAILABLE_COLUMN_NAME: &str = "available";
+
+/// The meaning of a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    Sku,
+    VariantId,
+    Warehouse,
+    ProductId,
+    Quantity,
+    Expected,
+}
+
+impl Role {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Sku,
+        Self::VariantId,
+        Self::Warehouse,
+        Self::ProductId,
+        Self::Quantity,
+        Self::Expected,
+    ];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Sku => "sku",
+            Self::VariantId => "variant_id",
+            Self::Warehouse => "warehouse",
+            Self::ProductId => "product_id",
+            Self::Quantity => "quantity",
+            Self::Expected => "expected",
+        }
+    }
+}
 
 /// A parsed `--column` value, such as `quantity=Bestand`. An empty header means that no column gets
 /// this role.

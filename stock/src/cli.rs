@@ -12,19 +12,17 @@ mod copy;
 mod demo;
 mod export;
 mod health;
-mod help;
 mod import;
-mod line_ends;
 mod logging;
 mod output;
 mod resident;
 mod serve;
-mod show;
 mod signals;
 
 use std::process::ExitCode;
 
-use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Arg, ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::error_chain::chain;
 use crate::settings::{
@@ -49,6 +47,16 @@ const CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass
     or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the settings, \
     run `stock config` without STOCK_CONFIG and --config";
 
+/// These variables accept any text, so a trailing carriage return silently becomes part of the
+/// value.
+const FREE_TEXT_VARIABLES: [&str; 5] = [
+    "DATABASE_PASSWORD",
+    "REDIS_HOST",
+    "REDIS_PASSWORD",
+    "STOCK_TLS_CERT",
+    "STOCK_TLS_KEY",
+];
+
 /// Printed at the end of `stock --help`.
 const EXIT_STATUS_HELP: &str = "\
 Exit status:
@@ -69,24 +77,24 @@ struct Cli {
 enum Command {
     Serve(serve::Serve),
     Demo(demo::Demo),
-    #[command(mut_args = help::show_only_settings(command_inventory::FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(command_inventory::FLAG_PREFIXES))]
     Import(import::Import),
-    #[command(mut_args = help::show_only_settings(command_inventory::FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(command_inventory::FLAG_PREFIXES))]
     Export(export::Export),
     Config(Show),
-    #[command(mut_args = help::show_only_settings(&["bind", "tls"]))]
+    #[command(mut_args = show_only_settings(&["bind", "tls"]))]
     Health(health::Health),
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
     Migrate(admin::Migrate),
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
     Check(check::Check),
-    #[command(mut_args = help::show_only_settings(&["database-url"]))]
+    #[command(mut_args = show_only_settings(&["database-url"]))]
     Backup(backup::Backup),
-    #[command(mut_args = help::show_only_settings(&["database-url"]))]
+    #[command(mut_args = show_only_settings(&["database-url"]))]
     Restore(backup::Restore),
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
     Copy(copy::CopyDatabase),
-    #[command(mut_args = help::show_only_settings(resident::FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(resident::FLAG_PREFIXES))]
     Reconcile(resident::Reconcile),
     /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
     #[command(subcommand)]
@@ -186,7 +194,7 @@ fn config_file_option() -> Option<&'static str> {
 /// Prints the error in clap's format and exits. Masks any argument that might be a token or a URL
 /// with a password.
 fn exit_with_usage_error(error: &clap::Error) -> ! {
-    if let Some(message) = line_ends::explain_carriage_return(&Cli::command(), error) {
+    if let Some(message) = explain_carriage_return(&Cli::command(), error) {
         logging::report_error(&message);
         std::process::exit(USAGE_EXIT_STATUS.into());
     }
@@ -227,7 +235,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
     if matches!(command, Command::Serve(_)) {
         tracing::info!(version = env!("CARGO_PKG_VERSION"), "starting");
     }
-    line_ends::warn_about_carriage_returns();
+    warn_about_carriage_returns();
     match command {
         Command::Serve(serve) => return serve::serve(&serve.settings).await,
         Command::Demo(demo) => return demo.run(settings).await,
@@ -236,7 +244,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         Command::Check(check) => return check.run().await,
         Command::Reconcile(_) => return resident::reconcile(&settings).await,
         Command::Residents(residents) => return residents.run(&settings).await,
-        Command::Config(show) => show::print_config(
+        Command::Config(show) => admin::print_config(
             matches.subcommand_matches("config").unwrap_or(matches),
             show.json,
         )?,
@@ -250,6 +258,54 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         Command::Logs(logs) => logs.run(&settings).await?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Shows only the settings whose flags start with one of `prefixes`. The command still accepts the
+/// others.
+fn show_only_settings(prefixes: &'static [&'static str]) -> impl Fn(Arg) -> Arg {
+    move |arg| {
+        // Recognize a setting by its help heading, because the command's own flags have none.
+        let is_setting = arg.get_help_heading().is_some();
+        let is_used = arg
+            .get_long()
+            .is_some_and(|flag| prefixes.iter().any(|prefix| flag.starts_with(prefix)));
+        arg.hide(is_setting && !is_used)
+    }
+}
+
+/// Logs a warning for each free-text variable that ends with a carriage return.
+fn warn_about_carriage_returns() {
+    for message in FREE_TEXT_VARIABLES
+        .into_iter()
+        .filter_map(carriage_return_message)
+    {
+        tracing::warn!("{message}");
+    }
+}
+
+/// Returns a clearer message than clap's if the rejected value came from a variable that ends with
+/// a carriage return.
+fn explain_carriage_return(program: &clap::Command, error: &clap::Error) -> Option<String> {
+    if error.kind() != ErrorKind::ValueValidation {
+        return None;
+    }
+    let rejected = error.get(ContextKind::InvalidArg)?.to_string();
+    let flags = program
+        .get_subcommands()
+        .flat_map(clap::Command::get_arguments);
+    let mut variables = flags.filter_map(|flag| flag.get_env()?.to_str());
+    carriage_return_message(variables.find(|name| rejected.contains(&format!("<{name}>")))?)
+}
+
+/// Returns a message if the variable ends with a carriage return, as it does when it comes from a
+/// file with Windows line endings. The message never shows the value, which may be a password.
+fn carriage_return_message(variable: &str) -> Option<String> {
+    std::env::var(variable).ok()?.ends_with('\r').then(|| {
+        format!(
+            "{variable}: the value ends with a carriage return (\\r), as lines in Windows files \
+             do; save the settings file with Unix line endings"
+        )
+    })
 }
 
 #[cfg(test)]
@@ -275,7 +331,7 @@ mod tests {
         let header = ["variable", "flag", "default", "meaning"];
         assert_current(page, "settings", &table(header, rows));
         assert_current(page, "commands", &commands(&Cli::command()));
-        let is_no_setting = |arg: &clap::Arg| arg.get_help_heading().is_none();
+        let is_no_setting = |arg: &Arg| arg.get_help_heading().is_none();
         assert_current(page, "flags", &flags(&Cli::command(), is_no_setting));
     }
 }

@@ -1,20 +1,23 @@
-//! Commands for the operator of the service: cache, lock nodes, logs, migrations.
+//! Commands for the operator of the service: cache, lock nodes, logs, migrations, settings.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
-use clap::{Args, Subcommand};
+use clap::{ArgMatches, Args, Subcommand};
+use comfy_table::Table;
+use comfy_table::presets::UTF8_FULL_CONDENSED;
 use redlock::Redlock;
+use serde_json::json;
 
 use super::command_inventory::CACHE_TIMEOUT;
-use super::help;
 use super::output::say;
+use super::show_only_settings;
 use crate::cache::{self, Cached, Warmed};
 use crate::instance::lock_nodes;
 use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
-use crate::settings::{Settings, SettingsError, WarmEntry, WarmList, accept_skus};
+use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, accept_skus, shown};
 use crate::store::{self, DatabaseUrl, Store};
 
 /// How far `--before` may be ahead of the database's clock, so that a script can pass its own
@@ -24,12 +27,12 @@ const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
     /// Clears every instance's cache. Add --restored after restoring the database.
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "no-migrate", "redis"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password", "no-migrate", "redis"]))]
     Clear(Clear),
     /// Loads records into the shared Redis.
     ///
     /// If STOCK_CACHE_WARM is set, each instance does this at startup, and fills its own cache too.
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redis", "cache-warm"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password", "redis", "cache-warm"]))]
     Warm(Warm),
 }
 
@@ -66,7 +69,7 @@ pub(crate) enum Locks {
     /// From then on, instances refuse to start with any other list. Running instances keep their
     /// old list, so restart them one at a time. It is safe to use both lists in the meantime,
     /// because the database checks every change.
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
     Adopt(Settings),
 }
 
@@ -75,7 +78,7 @@ pub(crate) enum Logs {
     /// Deletes old log entries and closed holds.
     ///
     /// This also deletes their request ids, so retrying one of those requests applies it again.
-    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
     Prune(Prune),
 }
 
@@ -274,6 +277,36 @@ pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
     store.close().await;
     say(format_args!("{url} is up to date"))?;
     Ok(())
+}
+
+/// `stock config`: prints every setting with its value and source. Secrets are masked.
+pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
+    let settings = shown(matches);
+    if as_json {
+        let settings = settings.iter().map(|shown| {
+            let Shown { variable, flag, value, source } = shown;
+            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": describe_source(shown) })
+        });
+        return say(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
+    }
+    let mut table = Table::new();
+    table
+        .load_style(UTF8_FULL_CONDENSED)
+        .set_header(["setting", "value", "from"]);
+    for shown in &settings {
+        let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
+        table.add_row([shown.variable.clone(), value, describe_source(shown)]);
+    }
+    say(table)
+}
+
+/// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.
+fn describe_source(shown: &Shown) -> String {
+    match shown.source {
+        "flag" => format!("flag {}", shown.flag),
+        "env" => format!("env {}", shown.variable),
+        source => source.to_owned(),
+    }
 }
 
 /// Opens the database, but does not create a missing SQLite file.

@@ -3,7 +3,6 @@
 mod messages;
 mod screen;
 mod tally;
-mod warehouses;
 
 use std::io;
 use std::path::{Path, PathBuf};

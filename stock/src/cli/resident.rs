@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 
-use super::help;
 use super::output::say;
+use super::show_only_settings;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
@@ -44,7 +44,7 @@ pub(crate) enum Residents {
     /// Lists resident records, and any accepted orders that the database later rejected.
     ///
     /// The exit status is 1 if the database rejected any order.
-    #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(FLAG_PREFIXES))]
     List {
         #[command(flatten)]
         settings: Settings,
@@ -54,7 +54,7 @@ pub(crate) enum Residents {
     ///
     /// Stop all instances first, because an instance that is still selling a record makes it
     /// resident again.
-    #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(FLAG_PREFIXES))]
     Release {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
         #[arg(value_name = "RECORD")]

@@ -7,10 +7,8 @@
 //! then `writer` applies the plans. Absent records are handled last. In a `delivery`, each plan
 //! adds its units, unless another row for the same record is invalid.
 
-mod absent;
 mod batches;
 mod delivery;
-mod incomplete;
 mod lookalikes;
 mod plan;
 mod repeats;
@@ -89,7 +87,7 @@ impl<'a> Import<'a> {
         let Some(keys) = self.absent.next() else {
             return Ok(None);
         };
-        let removals = absent::plan_removals(self.inventory, keys).await?;
+        let removals = plan::plan_removals(self.inventory, keys).await?;
         Ok(Some(BatchReport {
             outcomes: removals.into_iter().map(RowOutcome::Removed).collect(),
             warnings: Vec::new(),

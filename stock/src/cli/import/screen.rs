@@ -9,12 +9,14 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::messages::{PendingMessages, Severity};
 use super::tally::{APPLIED_WORDS, PLANNED_WORDS, SummaryWords, Tally};
-use super::warehouses;
-use crate::files::{Absent, BatchReport, RowOutcome, StockFile, Survey};
+use crate::files::{Absent, BatchReport, RowOutcome, StockFile, Survey, quoted, shell_argument};
 use crate::store::DatabaseUrl;
 
 /// Listing more changes than this on a terminal would bury the problems.
 const MAX_CHANGES_ON_TERMINAL: u64 = 20;
+
+/// How many of the database's existing warehouses are listed in the advice.
+const MAX_LISTED_WAREHOUSES: usize = 20;
 
 /// The output of one import.
 #[derive(Debug)]
@@ -156,7 +158,7 @@ impl<'a> Screen<'a> {
     fn finish(&mut self, survey: &Survey) {
         self.bar.finish_and_clear();
         self.messages.take_all().into_iter().for_each(eprint_line);
-        if let Some(advice) = warehouses::warehouse_advice(survey) {
+        if let Some(advice) = warehouse_advice(survey) {
             eprint_line(advice);
         }
         for warning in self.file.warnings() {
@@ -195,6 +197,45 @@ impl<'a> Screen<'a> {
         let has_removals = self.absent == Absent::Zero && !survey.stock.absent.is_empty();
         survey.unreadable.filter(|_| has_removals)
     }
+}
+
+/// Suggests `--warehouse` flags for the warehouse names in the file. Returns `None` if every
+/// warehouse already has a number.
+fn warehouse_advice(survey: &Survey) -> Option<String> {
+    let first = survey.unnumbered.first()?;
+    let names: Vec<_> = survey.unnumbered.iter().map(|name| quoted(name)).collect();
+    let advice = if survey.stock.warehouses.is_empty() {
+        format!("Add {}", suggested_warehouse_flags(survey))
+    } else {
+        // List the existing warehouses, and let the user choose the numbers. A guessed number could
+        // overwrite the stock of another warehouse, or put the same units on sale twice.
+        let stored = survey.stock.warehouses.iter().take(MAX_LISTED_WAREHOUSES);
+        let stored: Vec<_> = stored.map(ToString::to_string).collect();
+        format!(
+            "The database has records in warehouse {}. Give each location its existing number, or \
+             an unused number if it is new, as in {}",
+            stored.join(", "),
+            warehouse_flag(first, "NUMBER")
+        )
+    };
+    Some(format!(
+        "these warehouses need a number: {}. Orders use warehouse 0 by default. {advice}",
+        names.join(", ")
+    ))
+}
+
+/// Gives each name the smallest number that the file does not use yet.
+fn suggested_warehouse_flags(survey: &Survey) -> String {
+    let is_free = |number: &u64| survey.warehouses.iter().all(|id| id.get() != *number);
+    let numbered = survey.unnumbered.iter().zip((0..).filter(is_free));
+    let flags = numbered.map(|(name, number)| warehouse_flag(name, &number.to_string()));
+    flags.collect::<Vec<_>>().join(" ")
+}
+
+fn warehouse_flag(name: &str, number: &str) -> String {
+    let value =
+        shell_argument(&format!("{name}={number}")).unwrap_or_else(|| format!("NAME={number}"));
+    format!("--warehouse {value}")
 }
 
 fn print_line(line: impl Display) {

@@ -1,8 +1,7 @@
-//! Decides what a valid row does to its record.
+//! Decides what a valid row does to its record, and what happens to records that no row names.
 
 use std::fmt;
 
-use super::absent::AbsentRemoval;
 use super::batches::ResolvedRow;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
@@ -10,7 +9,7 @@ use crate::files::error::Problem;
 use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
-use crate::files::read::rows::Row;
+use crate::files::read::rows::{RecordName, Row};
 use crate::inventory::{Error, Inventory};
 use crate::store::PageSize;
 
@@ -227,4 +226,42 @@ async fn is_count_applied(
         entry.version == 0
             || (entry.action == Operation::Reset && entry.before.stock() == expected.get())
     }))
+}
+
+/// The removal of all available units of an absent record.
+#[derive(Debug)]
+pub(crate) struct AbsentRemoval {
+    pub(super) key: StockKey,
+    name: RecordName,
+    /// The number of available units when the record was read.
+    pub(super) units: u64,
+    /// All units of the record, including the ordered ones.
+    pub(super) stock: u64,
+}
+
+impl fmt::Display for AbsentRemoval {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, units, .. } = self;
+        write!(f, "not in the file: remove {units} available of {name}")
+    }
+}
+
+/// Plans a removal for each of these records that has available units.
+pub(super) async fn plan_removals(
+    inventory: &Inventory,
+    keys: &[StockKey],
+) -> Result<Vec<AbsentRemoval>, Error> {
+    let stored = inventory.stored_records(keys).await?;
+    let records = keys.iter().filter_map(|key| stored.get(key).copied());
+    let records: Vec<StockRecord> = records
+        .filter(|record| record.levels.available() > 0)
+        .collect();
+    let records = inventory.with_skus(records, |record| record.key).await?;
+    let removals = records.into_iter().map(|record| AbsentRemoval {
+        key: record.item.key,
+        name: RecordName::of(&record),
+        units: record.item.levels.available(),
+        stock: record.item.levels.stock(),
+    });
+    Ok(removals.collect())
 }

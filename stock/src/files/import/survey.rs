@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::batches::BatchReader;
-use super::incomplete::IncompleteRecords;
+use super::delivery::IncompleteRecords;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{RepeatFinder, RowRelation};
 use crate::domain::operation::{Id, StockKey};

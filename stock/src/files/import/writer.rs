@@ -4,17 +4,16 @@
 //! Each request is all or nothing. If the stock has changed since it was read and a row is
 //! rejected, the request is sent again without that row.
 
-mod additions;
-
 use std::collections::HashMap;
 use std::time::Duration;
 
-use super::plan::{Plan, RowOutcome, below_committed_problem};
-use super::{absent, warnings};
+use super::delivery::{quantity_conflict, request_id};
+use super::plan::{Plan, RowOutcome, below_committed_problem, plan_removals};
+use super::warnings;
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
 use crate::domain::levels::LevelsError;
-use crate::domain::note::Reason;
+use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, Request};
 use crate::domain::unit_of_work::Rejection;
@@ -58,7 +57,7 @@ pub(super) async fn write(
     let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         if let Some(delivery) = &file.options.add {
-            additions::add_all(inventory, columns, outcomes, delivery, &reason).await?;
+            add_all(inventory, columns, outcomes, delivery, &reason).await?;
         }
         shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
         resolve_shortages(inventory, columns, outcomes, &reason).await?;
@@ -126,6 +125,62 @@ async fn create_all(
         let position = index.and_then(|line| positions.get(line - 1));
         let position = *position.ok_or_else(|| error.clone())?;
         refuse_row(&mut outcomes[position], columns, &error);
+    }
+    Ok(())
+}
+
+/// Adds the units of each plan to its record, which must exist. Each record has its own request,
+/// and many requests share a transaction. A concurrent import of the same delivery may book a
+/// record first.
+async fn add_all(
+    inventory: &Inventory,
+    columns: &Columns,
+    outcomes: &mut [RowOutcome],
+    delivery: &Reference,
+    reason: &Reason,
+) -> Result<(), Error> {
+    let request = |plan: &Plan| {
+        let units = plan.adds.filter(|units| units.get() > 0)?;
+        let key = plan.key?;
+        let change = Change::new(key, Operation::Add, units);
+        let change = change.reason(reason.clone()).reference(delivery.clone());
+        Some(Request::with_id(request_id(delivery, key), vec![change]))
+    };
+    let (positions, requests) = select_lines(outcomes, request).unwrap_or_default();
+    let mut pending = Vec::from_iter(positions.into_iter().zip(requests));
+    let mut failures = 0;
+    while !pending.is_empty() {
+        let requests = pending.iter().map(|(_, request)| request.clone());
+        let results = inventory.apply_each(requests).await;
+        let sent = std::mem::take(&mut pending);
+        let (count, mut last_error) = (sent.len(), None);
+        for ((position, request), result) in sent.into_iter().zip(results) {
+            let outcome = &mut outcomes[position];
+            match result {
+                Ok(answer) if answer.replayed => *outcome = RowOutcome::Booked,
+                Ok(_) => {}
+                Err(error) if is_temporary(inventory, &error) => {
+                    pending.push((position, request));
+                    last_error = Some(error);
+                }
+                Err(error) if error.code() == Code::RequestConflict => {
+                    if let Some(Plan { row, .. }) = outcome.plan() {
+                        *outcome =
+                            RowOutcome::Refused(quantity_conflict(row, None, delivery, columns));
+                    }
+                }
+                Err(error) if error.key().is_some() => refuse_row(outcome, columns, &error),
+                Err(error) => return Err(error),
+            }
+        }
+        // Count only attempts that made no progress, because during a sale some rows are locked on
+        // every attempt.
+        failures += u32::from(pending.len() == count);
+        match last_error {
+            Some(error) if failures == MAX_ATTEMPTS => return Err(error),
+            Some(_) => tokio::time::sleep(RETRY_DELAY).await,
+            None => {}
+        }
     }
     Ok(())
 }
@@ -220,7 +275,7 @@ async fn remove_available(
     reason: &Reason,
 ) -> Result<(), Error> {
     let mut changes = Vec::new();
-    for removal in with_retries(inventory, || absent::plan_removals(inventory, keys)).await? {
+    for removal in with_retries(inventory, || plan_removals(inventory, keys)).await? {
         let count = counts.get(&removal.key).map_or(0, |count| count.get());
         let units = removal.units.min(removal.stock.saturating_sub(count));
         if units > 0 {

@@ -6,11 +6,13 @@
 mod error;
 mod export;
 mod import;
+mod quoting;
 mod read;
 
-pub(crate) use self::error::{Problem, Topic, quoted, shell_argument};
+pub(crate) use self::error::{Problem, Topic};
 pub(crate) use self::export::export;
 pub(crate) use self::import::{BatchReport, Import, RowOutcome, Survey};
+pub(crate) use self::quoting::{quoted, shell_argument};
 pub(crate) use self::read::file::StockFile;
 pub(crate) use self::read::options::{Absent, Options};
 pub(crate) use self::read::source::Source;

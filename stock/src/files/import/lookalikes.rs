@@ -7,7 +7,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::repeats::Claims;
 use crate::domain::sku::Sku;
-use crate::files::error::quoted;
+use crate::files::quoting::quoted;
 use crate::files::read::number::{MAX_SPREADSHEET_DIGITS, is_digits};
 use crate::files::read::sku_cell::INVISIBLE_CHARS;
 

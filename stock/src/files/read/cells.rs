@@ -18,7 +18,8 @@ use super::sums::{self, RunningTotal};
 use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
-use crate::files::error::{Problem, quoted};
+use crate::files::error::Problem;
+use crate::files::quoting::quoted;
 
 const MISSING_SKU_ERROR: &str = "the row has a quantity, but no SKU or variant_id";
 

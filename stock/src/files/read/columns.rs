@@ -14,7 +14,8 @@ use self::headers::{
 use self::roles::AVAILABLE_COLUMN_NAME;
 pub(crate) use self::roles::{NamedColumn, Role};
 use super::number::is_number;
-use crate::files::error::{Problem, quoted};
+use crate::files::error::Problem;
+use crate::files::quoting::quoted;
 
 const MAX_LISTED_HEADERS: usize = 60;
 

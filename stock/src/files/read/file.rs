@@ -10,7 +10,8 @@ use super::searches::{ArrivalSearch, LocationSearch, NameSearch, UnreadLocations
 use super::source::Source;
 use super::table::Table;
 use crate::domain::operation::Id;
-use crate::files::error::{FileError, quoted};
+use crate::files::error::FileError;
+use crate::files::quoting::quoted;
 
 /// A file that is ready to be read.
 #[derive(Debug)]

@@ -8,7 +8,8 @@ use super::number::{is_number, may_be_units};
 use super::options::Options;
 use super::source::Source;
 use super::table::Table;
-use crate::files::error::{FileError, quoted};
+use crate::files::error::FileError;
+use crate::files::quoting::quoted;
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 

@@ -6,7 +6,8 @@ use super::columns::{Columns, Role};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
-use crate::files::error::{Problem, quoted};
+use crate::files::error::Problem;
+use crate::files::quoting::quoted;
 
 /// A row below the header.
 #[derive(Debug)]

@@ -11,7 +11,7 @@ use super::sku_cell::unescape_sku;
 use super::sums;
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
-use crate::files::error::quoted;
+use crate::files::quoting::quoted;
 
 /// Looks for an unread column that may hold the delivered units, which makes the chosen quantity
 /// ambiguous. A column with only text, such as dates or `yes`, does not count. An empty column

@@ -10,7 +10,7 @@ use super::headers::{
     arrival_rank, is_shortfall, may_have_units, may_name_locations, mentions_units,
 };
 use super::{AVAILABLE_COLUMN_NAME, Columns, ImportMode, Role};
-use crate::files::error::{quoted, shell_argument};
+use crate::files::quoting::{quoted, shell_argument};
 use crate::files::read::number::may_be_units;
 
 /// How many columns an error suggests for the quantity.

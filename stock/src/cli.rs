@@ -43,9 +43,9 @@ const SERVICE_LOG_FILTER: &str = "info,sqlx=error,redlock=warn,stock::service::l
 const USAGE_EXIT_STATUS: u8 = 2;
 
 /// Tells users who pass a configuration file what to do instead.
-const CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as a variable \
-    or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the settings, \
-    run `stock config` without STOCK_CONFIG and --config";
+const CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as \
+    a variable or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the \
+    settings, run `stock config` without STOCK_CONFIG and --config";
 
 /// These variables accept any text, so a trailing carriage return silently becomes part of the
 /// value.

@@ -146,7 +146,8 @@ impl Cache {
                     missing,
                 } = warm_cache(settings, &address, list).await?;
                 say(format_args!(
-                    "{database} records loaded into {address}, {redis} were already there, {missing} do not exist"
+                    "{database} records loaded into {address}, {redis} were already there, \
+                     {missing} do not exist"
                 ))?;
             }
         }
@@ -238,7 +239,8 @@ impl Locks {
             nodes => say(format_args!("{nodes} lock nodes adopted for {url}"))?,
         }
         say(
-            "running instances keep their old lock nodes: restart them one after another with the new list",
+            "running instances keep their old lock nodes: restart them one after another with the \
+             new list",
         )?;
         Ok(())
     }

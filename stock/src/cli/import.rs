@@ -177,8 +177,8 @@ async fn unless_interrupted<T>(
     }
 }
 
-const STALE_CACHES_WARNING: &str = "the shared cache does not respond, so instances may show stale stock \
-    levels for a few minutes; run `stock cache clear` after the import";
+const STALE_CACHES_WARNING: &str = "the shared cache does not respond, so instances may show \
+    stale stock levels for a few minutes; run `stock cache clear` after the import";
 
 fn parse_encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or(

@@ -24,7 +24,8 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
         .unwrap_or(default);
     let filter: Targets = filter.parse().map_err(|_| {
         let reason =
-            "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";
+            "expected levels (off, error, warn, info, debug, trace) or target=level pairs, \
+             separated by commas";
         SettingsError::new("RUST_LOG", filter, reason)
     })?;
     let lines = tracing_subscriber::fmt::layer()

@@ -234,8 +234,8 @@ impl StoredData {
             return Ok(());
         };
         let cause = format!(
-            "variant {named} has the SKU {}; to rename it, send POST /v1/skus/rename with `from` and \
-             `to`",
+            "variant {named} has the SKU {}; to rename it, send POST /v1/skus/rename with `from` \
+             and `to`",
             quoted(other.as_str())
         );
         let cause = match file.options.add {

@@ -199,8 +199,8 @@ pub(super) fn below_committed_problem(
     reserved: u64,
 ) -> Problem {
     let cause = format!(
-        "{} has {locked} locked and {reserved} reserved units, which the quantity must include. Its \
-         available units stay on sale; --below-committed zero removes them",
+        "{} has {locked} locked and {reserved} reserved units, which the quantity must include. \
+         Its available units stay on sale; --below-committed zero removes them",
         row.name
     );
     row.problem(columns, Role::Quantity, cause)

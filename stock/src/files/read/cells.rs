@@ -23,38 +23,39 @@ use crate::files::quoting::quoted;
 
 const MISSING_SKU_ERROR: &str = "the row has a quantity, but no SKU or variant_id";
 
-const UNTRACKED_ITEM_WARNING: &str = "the other system does not track this item, but a quantity of 0 means \
-    sold out here; if the item is for sale, enter its quantity";
+const UNTRACKED_ITEM_WARNING: &str = "the other system does not track this item, but a quantity \
+    of 0 means sold out here; if the item is for sale, enter its quantity";
 
 const NEGATIVE_QUANTITY_ERROR: &str = "a negative number; --negative zero reads it as 0";
 
-const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather than adding it; to book \
-    a delivery, use --add ID";
+const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather than adding it; \
+    to book a delivery, use --add ID";
 
 const MISSING_QUANTITY_ERROR: &str = "no quantity; enter how many units have arrived, or 0";
 
-const SHORTFALL_WARNING: &str = "this column is not read. If the row's quantity includes these units, \
-    they will go on sale, so subtract them, or name another column with --column quantity=HEADER";
+const SHORTFALL_WARNING: &str = "this column is not read. If the row's quantity includes these \
+    units, they will go on sale, so subtract them, or name another column with --column \
+    quantity=HEADER";
 
 const EMPTY_CELL_HINT: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
 
-const ROUNDED_NUMBER_WARNING: &str = "the number's last digits are missing, and are read as zeros; if a \
-    spreadsheet has rounded it, format the column as plain numbers";
+const ROUNDED_NUMBER_WARNING: &str = "the number's last digits are missing, and are read as \
+    zeros; if a spreadsheet has rounded it, format the column as plain numbers";
 
-const BROKEN_QUOTES_ERROR: &str = "a quote is never closed, or text follows it; double any quote inside a \
-    quoted cell, or add --quotes text if the file does not quote its cells";
+const BROKEN_QUOTES_ERROR: &str = "a quote is never closed, or text follows it; double any quote \
+    inside a quoted cell, or add --quotes text if the file does not quote its cells";
 
-const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes text if its quotes belong \
-    to the text, or --quotes csv if it is one cell";
+const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes text if its \
+    quotes belong to the text, or --quotes csv if it is one cell";
 
-const EMBEDDED_ROWS_WARNING: &str = "a quoted cell may hold whole rows, which are not read; add --quotes \
-    text if its quotes belong to the text, or --quotes csv if it is one cell";
+const EMBEDDED_ROWS_WARNING: &str = "a quoted cell may hold whole rows, which are not read; add \
+    --quotes text if its quotes belong to the text, or --quotes csv if it is one cell";
 
 const REPAIRED_QUOTES_WARNING: &str =
     "a quote is not closed or not doubled, so it is read as text; check that the file is complete";
 
-const SHORT_ROW_WARNING: &str = "this value is read as the quantity, but the row has fewer cells than the \
-    header; if the value belongs to another column, add the missing cells";
+const SHORT_ROW_WARNING: &str = "this value is read as the quantity, but the row has fewer cells \
+    than the header; if the value belongs to another column, add the missing cells";
 
 /// The text of one row.
 pub(super) struct RowCells<'a> {

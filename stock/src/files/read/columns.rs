@@ -227,7 +227,8 @@ impl Columns {
         };
         if quantities().any(|column| column.is_available && is_contradicted(column)) {
             return Err(format!(
-                "--column has different headers for quantity= and {AVAILABLE_COLUMN_NAME}=; give only one of them"
+                "--column has different headers for quantity= and {AVAILABLE_COLUMN_NAME}=; give \
+                 only one of them"
             ));
         }
         for NamedColumn { role, header, .. } in named {

@@ -40,8 +40,8 @@ pub(super) enum NumberError {
     #[error("not a whole number")]
     Fraction,
     #[error(
-        "the separator could mean thousands or decimals; name the file's decimal mark with --decimal \
-         point or --decimal comma"
+        "the separator could mean thousands or decimals; name the file's decimal mark with \
+         --decimal point or --decimal comma"
     )]
     Ambiguous,
     #[error("the number's decimal mark does not match --decimal")]

@@ -22,8 +22,8 @@ const FORMULA_ERRORS: [&str; 9] = [
     "#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NV", "#BEZUG!", "#WERT!", "#ERROR!",
 ];
 
-pub(super) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that share one total quantity; \
-    give each SKU a row of its own";
+pub(super) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that share one total \
+    quantity; give each SKU a row of its own";
 
 /// Formats a SKU as a CSV cell, escaping and quoting it if necessary.
 pub(crate) fn escape_sku(sku: &str) -> Cow<'_, str> {

@@ -2,11 +2,11 @@
 
 use crate::domain::operation::Quantity;
 
-pub(super) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; delete it, or skip it with \
-    --skip-invalid. If its label is really a SKU, put an apostrophe before it";
+pub(super) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; delete it, or skip it \
+    with --skip-invalid. If its label is really a SKU, put an apostrophe before it";
 
-pub(super) const TOTALS_ROW_WARNING: &str = "the row may be a totals row, because its quantity is the sum of the rows above; if so, \
-     delete it";
+pub(super) const TOTALS_ROW_WARNING: &str = "the row may be a totals row, because its quantity is \
+    the sum of the rows above; if so, delete it";
 
 /// NOTE: the export escapes SKUs that match one of these labels, so adding a label would make
 /// earlier exports invalid.

@@ -24,15 +24,15 @@ pub(super) const LOCATION_HEADERS: &[&str] = &[
 ];
 
 /// Words that suggest a location when they appear anywhere in a header.
-const LOCATION_WORDS: &str = "warehouse whse location store shop branch site destination depot outlet \
-    facility shipto deliverto";
+const LOCATION_WORDS: &str = "warehouse whse location store shop branch site destination depot \
+    outlet facility shipto deliverto";
 
 /// Suffixes that may be attached to one of the [`LOCATION_WORDS`], as in `storeid`.
 const LOCATION_SUFFIXES: [&str; 6] = ["", "s", "name", "code", "id", "no"];
 
 /// Words that show that a header does not name a location, as in `Store price` or `Bin location`.
-const NON_LOCATION_WORDS: &str = "price cost qty quantity units count available hand date url category view \
-    enabled bin shelf aisle rack";
+const NON_LOCATION_WORDS: &str = "price cost qty quantity units count available hand date url \
+    category view enabled bin shelf aisle rack";
 
 /// Words for units that have not arrived.
 const MISSING_UNIT_WORDS: &str =
@@ -146,9 +146,9 @@ const QUANTITY_WORDS: &[&str] = &["qty", "quantity", "units"];
 
 /// Words that show that a header does not count delivered units, as in `Date received` or `Cartons
 /// shipped`.
-const NON_ARRIVAL_WORDS: &str = "date time id status warehouse cost price value amount weight per to \
-    not previously already short damaged shipping box boxes carton cartons case cases pack packs \
-    pallet pallets parcel parcels";
+const NON_ARRIVAL_WORDS: &str = "date time id status warehouse cost price value amount weight per \
+    to not previously already short damaged shipping box boxes carton cartons case cases pack \
+    packs pallet pallets parcel parcels";
 
 /// Like [`NON_ARRIVAL_WORDS`], but only at the end of a header, as in `Received on`.
 const NON_ARRIVAL_LAST_WORDS: &str = "at on by from via";

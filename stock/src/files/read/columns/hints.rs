@@ -129,7 +129,8 @@ impl Columns {
         (!self.quantity_is_one_of(&["quantity", "qty"])).then(|| {
             format!(
                 "{} usually means a stock level, but this delivery adds it to the stock. Name the \
-                 units that have arrived with --column quantity=HEADER, even if they are in this column",
+                 units that have arrived with --column quantity=HEADER, even if they are in this \
+                 column",
                 quoted(&self.headers[position])
             )
         })

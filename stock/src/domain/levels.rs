@@ -166,17 +166,21 @@ impl StockLevels {
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum LevelsError {
-    #[error("{quantity} units asked for, {available} available")]
+    #[error("not enough units ({quantity} requested, {available} available)")]
     InsufficientStock { available: u64, quantity: u64 },
-    #[error("{quantity} units asked for, {locked} locked: lock them first")]
+    #[error("not enough locked units ({quantity} requested, {locked} locked): lock them first")]
     InsufficientLocked { locked: u64, quantity: u64 },
-    #[error("{quantity} units asked for, {reserved} reserved: lock and reserve them first")]
+    #[error(
+        "not enough reserved units ({quantity} requested, {reserved} reserved): \
+         lock and reserve them first"
+    )]
     InsufficientReserved { reserved: u64, quantity: u64 },
-    #[error("{quantity} units on top of {stock} are more than {MAX_INTEGER}")]
+    #[error("adding {quantity} units to {stock} would exceed the maximum of {MAX_INTEGER}")]
     Overflow { stock: u64, quantity: u64 },
     #[error(
-        "{quantity} units counted, but {locked} are locked and {reserved} reserved: count those too. \
-         If units are missing, `remove` the available ones, then `unlock` or `release` orders and count again"
+        "cannot reset the stock to {quantity} units, because {locked} are locked and {reserved} \
+         reserved: count those too. If units are missing, `remove` the available ones, then \
+         `unlock` or `release` orders and count again"
     )]
     BelowCommitted {
         locked: u64,

@@ -208,8 +208,9 @@ impl Audit {
 /// The log of a record does not explain its levels.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the log does not match the levels: version {} (pruned to {}) with {} entries and {} breaks between them; \
-     levels {:?}, by the log {:?}; {:?} held, holds sum {:?}",
+    "the log does not match the levels: the record is at version {} (pruned up to {}), and its log \
+     has {} entries with {} breaks between them; the record has {:?}, and the log ends with {:?}; \
+     the record counts {:?}, and its holds add up to {:?}",
     audit.record.version, audit.pruned_version, audit.log.entries, audit.log.breaks, audit.record.levels,
     audit.log.levels, audit.held, audit.holds
 )]

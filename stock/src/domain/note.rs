@@ -119,7 +119,7 @@ fn checked(field: &'static str, text: &str, limit: usize) -> Result<Arc<str>, In
     } else if length > limit {
         format!("has {length} characters")
     } else if let Some(control) = text.chars().find(|character| character.is_control()) {
-        format!("has the character U+{:04X}", u32::from(control))
+        format!("contains the character U+{:04X}", u32::from(control))
     } else {
         return Ok(text.into());
     };
@@ -146,8 +146,8 @@ mod tests {
         for (text, fault) in [
             ("", "`reason` is empty"),
             (&"x".repeat(33), "`reason` has 33 characters"),
-            ("a\nb", "`reason` has the character U+000A"),
-            ("a\u{85}", "`reason` has the character U+0085"),
+            ("a\nb", "`reason` contains the character U+000A"),
+            ("a\u{85}", "`reason` contains the character U+0085"),
         ] {
             let error = Reason::new(text).unwrap_err().to_string();
             assert!(error.starts_with(fault), "{error}");

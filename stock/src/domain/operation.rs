@@ -28,7 +28,8 @@ pub enum Operation {
     Deduct,
     /// Goods were received: stock and available rise.
     Add,
-    /// A stock-take: stock becomes the counted value, locked and reserved stay.
+    /// The stock was counted: stock becomes the counted value, and locked and reserved are
+    /// unchanged.
     Reset,
 }
 
@@ -174,7 +175,7 @@ impl fmt::Display for Id {
 
 /// The error for an id that is too large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the id {number} is above {}", Id::MAX)]
+#[error("the id {number} exceeds the maximum of {}", Id::MAX)]
 pub struct InvalidId {
     /// The id.
     pub number: u64,
@@ -229,7 +230,7 @@ impl FromStr for StockKey {
 /// The error for a text that is no record key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a record is named VARIANT/WAREHOUSE, such as 42/0, each from 0 to {}",
+    "expected a record as VARIANT/WAREHOUSE, such as 42/0, with each id from 0 to {}",
     Id::MAX
 )]
 pub struct InvalidStockKey;

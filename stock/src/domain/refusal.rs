@@ -14,7 +14,8 @@ pub enum Refusal {
     #[error(transparent)]
     Levels(#[from] LevelsError),
     #[error(
-        "{quantity} units asked for, {units} {level}, of which orders hold {held}: name the order in `order_id`"
+        "not enough {level} units outside orders ({quantity} requested, {units} {level}, of which \
+         orders hold {held}): name the order in `order_id`"
     )]
     IsHeld {
         units: u64,
@@ -24,7 +25,7 @@ pub enum Refusal {
     },
     #[error("order {order_id} has no units of this item: lock some with this `order_id` first")]
     HoldNotFound { order_id: OrderId },
-    #[error("{quantity} units asked for, order {order_id} has {}", held.shortage(*operation))]
+    #[error("{quantity} units requested, but order {order_id} has {}", held.shortage(*operation))]
     HoldExceeded {
         order_id: OrderId,
         held: Held,
@@ -32,18 +33,20 @@ pub enum Refusal {
         quantity: u64,
     },
     #[error(
-        "the hold of order {order_id} has expired, and its units are free already; \
-         only an order that still wants them needs a new lock"
+        "the hold of order {order_id} has expired, and its units have already been freed; \
+         lock them again only if the order still needs them"
     )]
     HoldExpired { order_id: OrderId },
     #[error("the record has version {version}, not {expected}: read it again")]
     VersionConflict { version: u64, expected: u64 },
-    #[error("{stock} units were on hand, not {expected}: count them again")]
+    #[error("the record has {stock} units on hand, not {expected}: count them again")]
     StockConflict { stock: u64, expected: u64 },
     /// The hold was paid, prolonged or ended before it could expire.
     #[error("the hold of order {order_id} has changed")]
     HoldChanged { order_id: OrderId },
-    #[error("{quantity} units asked for, {available} available, of which {keep} must stay")]
+    #[error(
+        "not enough units ({quantity} requested, {available} available, of which {keep} must stay)"
+    )]
     Kept {
         available: u64,
         quantity: u64,
@@ -51,7 +54,7 @@ pub enum Refusal {
     },
     /// `most` is the largest number of units that one of the warehouses can give.
     #[error(
-        "{quantity} units asked for, but no warehouse of `warehouse_ids` can give more than {most}"
+        "{quantity} units requested, but no warehouse in `warehouse_ids` can supply more than {most}"
     )]
     NoWarehouse { quantity: u64, most: u64 },
     /// [`Inventory`](crate::Inventory) reports it as
@@ -65,7 +68,9 @@ pub enum Refusal {
         limit: u64,
         units: u64,
     },
-    #[error("{quantity} units asked for, order {order_id} has {returnable} that can be returned")]
+    #[error(
+        "cannot return {quantity} units, because order {order_id} has {returnable} left to return"
+    )]
     #[non_exhaustive]
     ReturnExceeded {
         order_id: OrderId,
@@ -73,14 +78,14 @@ pub enum Refusal {
         quantity: u64,
     },
     #[error(
-        "an older version has changed order {order_id}, so it is unknown how many units can be returned: \
-         book them with `add`"
+        "cannot tell how many units order {order_id} can return, because an older version of \
+         `stock` changed the order: use `add` to put them back in stock"
     )]
     #[non_exhaustive]
     ShippedUnknown { order_id: OrderId },
     #[error(
-        "order {order_id} has too few locked units. An older version has changed it, so it is unknown how many \
-         it has lost: read the order, and lock what it lacks"
+        "order {order_id} has too few locked units, and the number that expired is unknown because \
+         an older version of `stock` changed the order: read the order and lock the missing units"
     )]
     #[non_exhaustive]
     LostUnknown { order_id: OrderId },

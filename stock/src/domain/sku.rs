@@ -32,7 +32,7 @@ impl Sku {
         } else if text.contains(char::is_control) {
             "has a control character"
         } else if text.trim() != text {
-            "begins or ends with a space"
+            "starts or ends with a space"
         } else {
             return Ok(Self(text.into()));
         };
@@ -72,7 +72,8 @@ impl Borrow<str> for Sku {
 /// The error for a text that is no SKU. It quotes the first characters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the SKU {start:?} {reason}; expected 1 to {MAX_SKU} bytes without control characters or outer spaces"
+    "the SKU {start:?} {reason}; expected 1 to {MAX_SKU} bytes without control characters or \
+     surrounding spaces"
 )]
 pub struct InvalidSku {
     start: String,
@@ -84,7 +85,8 @@ impl InvalidSku {
     #[cfg(feature = "service")]
     pub(crate) fn cause(&self) -> String {
         format!(
-            "the SKU {}; expected 1 to {MAX_SKU} bytes without control characters or outer spaces",
+            "the SKU {}; expected 1 to {MAX_SKU} bytes without control characters or surrounding \
+             spaces",
             self.reason
         )
     }

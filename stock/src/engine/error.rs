@@ -25,15 +25,15 @@ pub enum RepositoryError {
     Invalid(#[from] InvalidRequest),
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    #[error("the Redis that holds resident levels is unavailable")]
+    #[error("the Redis server for resident records is unavailable")]
     ResidentUnavailable { source: RedisError },
-    #[error("the outcome of request {request_id} is unknown: the answer of Redis was lost")]
+    #[error("the outcome of request {request_id} is unknown: the response from Redis was lost")]
     ResidentUnknown {
         request_id: RequestId,
         source: RedisError,
     },
     /// `retry_after` is the longest remaining time of the present lease.
-    #[error("another program holds the lock of {key}")]
+    #[error("another program holds the lock on {key}")]
     LockContended {
         key: StockKey,
         retry_after: Duration,
@@ -55,7 +55,7 @@ pub enum RepositoryError {
     Overloaded,
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the outcome of request {request_id} is unknown: the answer to the commit was lost")]
+    #[error("the outcome of request {request_id} is unknown: the response to the commit was lost")]
     OutcomeUnknown {
         request_id: RequestId,
         source: StoreError,

@@ -93,7 +93,7 @@ impl LeaseKeeper {
             }
             LeaseResponse::NoQuorum(ref error) => {
                 if self.table.set_quorum(false, now) {
-                    tracing::warn!(error = %chain(error), "the lock nodes have no quorum; changes go on under row locks");
+                    tracing::warn!(error = %chain(error), "the lock nodes have no quorum; changes will rely on row locks alone");
                 }
             }
             LeaseResponse::HeldByInstance { .. }

@@ -28,14 +28,14 @@ pub(super) async fn find_commit(
     tracing::warn!(
         error = %chain(lost),
         entries = entries.len(),
-        "the answer to a commit was lost; checking the change log"
+        "the response to a commit was lost; looking for its entries in the change log"
     );
     let found = async {
         for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
             match are_logged(store, &entries, entry.key).await {
                 Ok(are_logged) => return Some(are_logged),
                 Err(error) => {
-                    tracing::debug!(error = %chain(&error), attempt, "the outcome is not known yet");
+                    tracing::debug!(error = %chain(&error), attempt, "cannot tell yet whether the commit succeeded");
                 }
             }
             tokio::time::sleep(FIRST_SEARCH_DELAY * attempt.min(10)).await;

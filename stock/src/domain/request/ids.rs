@@ -28,7 +28,7 @@ impl RequestId {
         if text.starts_with(EXPIRY) {
             return Err(InvalidRequest::Id {
                 which: "request id",
-                reason: "begins with `expire:`",
+                reason: "starts with the reserved prefix `expire:`",
             });
         }
         Ok(Self(id))
@@ -140,7 +140,7 @@ fn checked(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> 
     let reason = match text.len() {
         0 => "is empty",
         1..=MAX_ID if text.bytes().all(|byte| byte.is_ascii_graphic()) => return Ok(text.into()),
-        1..=MAX_ID => "has an invalid character",
+        1..=MAX_ID => "contains an invalid character",
         _ => "has more than 64 characters",
     };
     Err(InvalidRequest::Id { which, reason })

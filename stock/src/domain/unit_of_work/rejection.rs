@@ -13,8 +13,8 @@ pub enum Rejection {
     #[error("there is no record of {key}")]
     NotFound { key: StockKey },
     #[error(
-        "{key} is resident: its stock is kept in Redis, and only the resident repository changes it; \
-             `stock residents release` moves it back to the database"
+        "{key} is resident: its stock is kept in Redis, so only the resident repository can change \
+         it; run `stock residents release` to move it back to the database"
     )]
     Resident { key: StockKey },
     /// The levels or the holds of a record do not allow a change.
@@ -25,7 +25,8 @@ pub enum Rejection {
         reason: Refusal,
     },
     #[error(
-        "request id {request_id} has been used for another request: a new request needs a new id"
+        "request id {request_id} was already used for a different request: use a new id for each \
+         new request"
     )]
     Conflict { request_id: RequestId },
     /// `level` is `locked` or `reserved`.
@@ -36,7 +37,7 @@ pub enum Rejection {
     },
     #[error(
         "{count} records in order {order_id}; expected at most {most}. \
-         Baskets can move the units of larger orders"
+         Use baskets to move the units of a larger order"
     )]
     OrderTooLarge {
         order_id: OrderId,
@@ -45,12 +46,12 @@ pub enum Rejection {
     },
     /// The request needs the rows of `keys`, which it has not locked. `apply_order` tries again
     /// with them.
-    #[error("the records of order {order_id} keep changing: repeat the request")]
+    #[error("the records of order {order_id} keep changing: retry the request")]
     OrderChanged {
         order_id: OrderId,
         keys: Vec<StockKey>,
     },
-    #[error("the first lock of order {order_id} has named another customer, or none")]
+    #[error("order {order_id} was first locked with a different customer, or with none")]
     #[non_exhaustive]
     OtherCustomer { order_id: OrderId },
     #[error("order {order_id} was never locked, or was pruned")]

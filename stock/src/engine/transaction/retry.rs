@@ -25,7 +25,8 @@ impl Batch<'_, '_> {
         if error.is_denied() && self.remove_forwarded(error) {
             tracing::warn!(
                 error = %chain(error),
-                "the database user lacks a right, so this instance gives forwarded requests back and resigns as the writer"
+                "the database user is missing a privilege; this instance will return forwarded \
+                 requests to their senders and resign as the writer"
             );
             return if self.members.is_empty() {
                 Vec::new()

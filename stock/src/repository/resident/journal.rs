@@ -49,7 +49,7 @@ pub(super) async fn carry_over(
     }
     tracing::info!(
         entries = waiting,
-        "writing the journal of an earlier release"
+        "moving the journal of an earlier release from Redis to the database"
     );
     close_records(redis).await?;
     write_journal(redis, store).await?;
@@ -163,7 +163,8 @@ async fn remove(
         tracing::error!(
             request_id,
             reason,
-            "an accepted request of the journal is not written; see `stock reconcile`"
+            "cannot write an accepted request from the journal to the database; \
+             run `stock reconcile` for details"
         );
     }
     let script = Script::new(include_str!("journal/remove.lua"));

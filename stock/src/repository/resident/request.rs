@@ -265,7 +265,7 @@ impl Resident {
             // order.
             tracing::warn!(
                 error = %chain(&error),
-                "Redis does not have the newest rows"
+                "failed to update resident records in Redis after a commit"
             );
         }
         Ok(answer)

@@ -133,7 +133,7 @@ impl Resident {
     async fn load(&self, row: &StockRow) -> Result<u64, RepositoryError> {
         let key = row.record.key;
         if row.resident_epoch.is_some() {
-            tracing::info!(%key, "a resident record is loaded from the database again");
+            tracing::info!(%key, "reloading a resident record from the database");
             // The row says that the record is in Redis, but Redis has no usable copy. Without that
             // copy, Redis cannot tell whether the record has unwritten orders. So wait until the
             // orders of all records (`&[]`) are in the database.
@@ -146,7 +146,7 @@ impl Resident {
         let epoch = rand::random_range(1..=MAX_INTEGER);
         self.change_rows(std::slice::from_ref(row), Some(epoch))
             .await?;
-        tracing::debug!(%key, epoch, "resident");
+        tracing::debug!(%key, epoch, "loaded a record into Redis");
         Ok(epoch)
     }
 
@@ -212,7 +212,7 @@ pub(super) fn warn_if_lost(row: &StockRow, epoch_in_redis: Option<u64>) {
     if row.resident_epoch.is_some() && epoch_in_redis.is_none() {
         tracing::warn!(
             key = %row.record.key,
-            "Redis does not have a resident record, so accepted orders may be lost; \
+            "a resident record is missing from Redis, so accepted orders may be lost; \
              if Redis has not lost data, check REDIS_HOST and REDIS_DB"
         );
     }

@@ -282,7 +282,7 @@ impl SyncTask {
                 Err(error) => return Err(error),
             },
         };
-        tracing::error!(%place, reason, "the database refuses an accepted order; see `stock reconcile`");
+        tracing::error!(%place, reason, "the database rejected an accepted order; run `stock reconcile` for details");
         self.meters.diverged.increment(1);
         Ok((Vec::new(), (place, Some(reason))))
     }
@@ -300,7 +300,8 @@ impl SyncTask {
                 tracing::warn!(
                     request_id = %request.request_id,
                     %logged_as,
-                    "an accepted order has the id of another request, and is written under a new one"
+                    "another request has used the id of an accepted order; writing the order under \
+                     a new id"
                 );
                 self.apply(place, &request.clone().id(logged_as)).await
             }
@@ -332,7 +333,7 @@ impl SyncTask {
             request.resident_access = ResidentAccess::InEpochs(epochs.collect());
             return Ok(self.writer.apply(request).await?.records);
         }
-        tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order; it is not written");
+        tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order, so the order will not be written to the database");
         Ok(Vec::new())
     }
 }

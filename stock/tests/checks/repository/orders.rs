@@ -142,7 +142,7 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     for verb in [Verb::Unlock, Verb::Release, Verb::Deduct] {
         let error = late.refused(verb).await;
         assert_eq!(error.code(), "hold_expired");
-        assert!(error.to_string().contains("free already"), "{error}");
+        assert!(error.to_string().contains("already been freed"), "{error}");
     }
     for key in [a, b, c] {
         explained(&subject.store, key).await;

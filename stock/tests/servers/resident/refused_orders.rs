@@ -43,10 +43,7 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
     let refused = resident.refused().await.unwrap();
     assert_eq!(refused.len(), 1, "{refused:?}");
     assert_eq!(refused[0].request_id, requests[0].request_id.as_str());
-    assert!(
-        refused[0].reason.contains("3 units asked for"),
-        "{refused:?}"
-    );
+    assert!(refused[0].reason.contains("(3 requested,"), "{refused:?}");
     assert!(
         refused[0].order.contains(&bad.variant_id.to_string()),
         "{refused:?}"

@@ -119,7 +119,7 @@ async fn order_requests_with_invalid_lines_customers_or_limits_are_rejected() {
         (
             "1/lock",
             json!({"customer": "ann", "lines": [line]}),
-            "another customer, or none",
+            "a different customer, or with none",
         ),
         (
             "2/lock",

@@ -343,7 +343,7 @@ async fn unlocking_an_expired_hold_says_that_the_units_are_free() {
             answer.body["detail"]
                 .as_str()
                 .unwrap()
-                .contains("free already"),
+                .contains("already been freed"),
             "{answer:?}"
         );
     }

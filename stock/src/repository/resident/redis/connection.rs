@@ -150,12 +150,13 @@ fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
     if previous.is_some() {
         tracing::warn!(
             "another Redis server has taken over the resident records, or the server has restarted: \
-             accepted orders that it lacks are lost, and their units are sold again"
+             any accepted orders that it does not have are lost, and their units will be sold again"
         );
     }
     if !matches!(field(info, "connected_slaves"), "" | "0") {
         tracing::warn!(
-            "this Redis has replicas: a failover to one of them can lose accepted orders of resident records"
+            "this Redis has replicas: failing over to one of them can lose accepted orders for \
+             resident records"
         );
     }
 }
@@ -183,7 +184,8 @@ fn suitable(info: &str) -> RedisResult<String> {
         (_, "0", ..) | (_, _, "noeviction", _) => return Ok(value("run_id").to_owned()),
         (_, limit, policy, _) => {
             format!(
-                "maxmemory is {limit} and maxmemory-policy is {policy}; only noeviction keeps every record"
+                "maxmemory is {limit} and maxmemory-policy is {policy}; set the policy to noeviction, \
+                 so that Redis keeps every record"
             )
         }
     };

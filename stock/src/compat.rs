@@ -26,7 +26,7 @@ use crate::domain::unit_of_work::{Answer, Changeset, Rejection, UnitOfWork, Writ
 use crate::store::{LockWait, StoreError, Transaction};
 
 /// The key of a hold: the number of the record, and the order.
-type Place = (u64, OrderId);
+type HoldKey = (u64, OrderId);
 
 impl UnitOfWork {
     /// Adds a hold as it was read.
@@ -37,13 +37,16 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one request
     /// are together, in the order of their position. Must be called before any request is applied.
     pub fn put_known(&mut self, entries: Vec<LogEntry>) {
-        self.put_logged(entries.into_iter().map(Entry::from).collect());
+        self.put_logged_entries(entries.into_iter().map(Entry::from).collect());
     }
 
     /// The holds that these requests need, sorted and without duplicates. A request for a whole
     /// order needs all holds of the order instead.
     #[must_use]
-    pub fn needed_holds<'a>(&self, requests: impl IntoIterator<Item = &'a Request>) -> Vec<Place> {
+    pub fn needed_holds<'a>(
+        &self,
+        requests: impl IntoIterator<Item = &'a Request>,
+    ) -> Vec<HoldKey> {
         let changes = requests
             .into_iter()
             .filter(|request| request.order.is_none())
@@ -63,8 +66,8 @@ impl UnitOfWork {
     ///
     /// [`Rejection`]. Then nothing has changed.
     pub fn apply(&mut self, request: &Request) -> Result<Answer, Rejection> {
-        let done = self.decide(request);
-        Ok(done.map_err(|rejected| rejected.rejection)?.answer)
+        let decided = self.decide(request);
+        Ok(decided.map_err(|rejected| rejected.rejection)?.answer)
     }
 
     /// Returns everything that must be written, sorted by record.

@@ -37,17 +37,17 @@ use self::commit_loop::Queue;
 pub(crate) use self::job::{Forwarded, Job};
 pub(crate) use self::job_result::{JobError, JobResult};
 pub(crate) use self::leases::Queuing;
-use self::transaction::{Leases, Outcome, Runner};
+use self::transaction::{JobOutcome, Leases, TransactionRunner};
 pub(crate) use self::waits::{Timeline, Wait, Waits};
 use crate::metrics::Meters;
 use crate::store::{LockWait, Store};
 
 /// How long a job waits in the commit loop unless [`Engine::wait`] says otherwise.
-const WAIT: Duration = Duration::from_secs(15);
+const DEFAULT_QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How jobs become transactions.
 #[derive(Debug)]
-pub(crate) enum Transactions {
+pub(crate) enum TransactionMode {
     /// Each job has its own transaction, and waits for its rows.
     OnePerJob,
     /// Waiting jobs share a transaction. With a lock manager, a job for a single record usually
@@ -58,36 +58,36 @@ pub(crate) enum Transactions {
 /// Changes records on a store. Clones share everything.
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
-    runner: Arc<Runner>,
+    runner: Arc<TransactionRunner>,
     /// The handle of the commit loop, if transactions are shared.
     queue: Option<Queue>,
-    wait: Duration,
+    queue_timeout: Duration,
 }
 
 impl Engine {
     /// Creates an engine. For shared transactions it spawns the commit loop, which needs a Tokio
     /// runtime.
-    pub(crate) fn new(store: Arc<Store>, transactions: Transactions) -> Self {
-        let label = match transactions {
-            Transactions::OnePerJob => "row-lock",
-            Transactions::Shared { .. } => "redlock",
+    pub(crate) fn new(store: Arc<Store>, mode: TransactionMode) -> Self {
+        let label = match mode {
+            TransactionMode::OnePerJob => "row-lock",
+            TransactionMode::Shared { .. } => "redlock",
         };
-        let runner = Arc::new(Runner::new(store, Meters::new(label)));
-        let queue = match transactions {
-            Transactions::OnePerJob => None,
-            Transactions::Shared { locks } => Some(Queue::start(runner.clone(), locks)),
+        let runner = Arc::new(TransactionRunner::new(store, Meters::new(label)));
+        let queue = match mode {
+            TransactionMode::OnePerJob => None,
+            TransactionMode::Shared { locks } => Some(Queue::start(runner.clone(), locks)),
         };
         Self {
             runner,
             queue,
-            wait: WAIT,
+            queue_timeout: DEFAULT_QUEUE_TIMEOUT,
         }
     }
 
     /// Sets how long a job may wait for a shared transaction. After that it is rejected, and never
     /// applied.
-    pub(crate) fn wait(mut self, wait: Duration) -> Self {
-        self.wait = wait;
+    pub(crate) fn with_queue_timeout(mut self, queue_timeout: Duration) -> Self {
+        self.queue_timeout = queue_timeout;
         self
     }
 
@@ -99,7 +99,7 @@ impl Engine {
     pub(crate) async fn run(&self, job: Job) -> JobResult {
         job.request.check()?;
         match &self.queue {
-            Some(queue) => queue.submit(job, self.wait).await,
+            Some(queue) => queue.submit(job, self.queue_timeout).await,
             None => Box::pin(self.run_alone(&job)).await,
         }
     }
@@ -111,10 +111,10 @@ impl Engine {
         loop {
             let mut outcomes = self.runner.run([job], LockWait::Long, &leases).await;
             match outcomes.swap_remove(0) {
-                Outcome::KeyTaken if job.arrived.elapsed() < self.wait => {
-                    tokio::time::sleep(stuck_keys::RETRY_DELAY).await;
+                JobOutcome::KeyTaken if job.arrived.elapsed() < self.queue_timeout => {
+                    tokio::time::sleep(stuck_keys::TAKEN_KEY_RETRY_DELAY).await;
                 }
-                outcome => return outcome.without_retry(),
+                outcome => return outcome.into_final_result(),
             }
         }
     }
@@ -131,7 +131,10 @@ impl Engine {
             LockWait::Short
         };
         let outcomes = self.runner.run(&jobs, lock_wait, &Leases::new()).await;
-        outcomes.into_iter().map(Outcome::without_retry).collect()
+        outcomes
+            .into_iter()
+            .map(JobOutcome::into_final_result)
+            .collect()
     }
 
     /// Finishes the waiting jobs, and releases all leases. The commit loop rejects later jobs.

@@ -58,6 +58,6 @@ pub(crate) fn is_stalled() -> bool {
     use std::sync::LazyLock;
     use std::time::{Duration, Instant};
 
-    static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
-    planted("redlocked-stalls") && FIRST.elapsed() > Duration::from_secs(5)
+    static FIRST_TRANSACTION_AT: LazyLock<Instant> = LazyLock::new(Instant::now);
+    planted("redlocked-stalls") && FIRST_TRANSACTION_AT.elapsed() > Duration::from_secs(5)
 }

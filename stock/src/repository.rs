@@ -33,7 +33,7 @@ pub use crate::engine::error;
 pub use crate::engine::error::RepositoryError;
 
 /// How many jobs of `run_together` run at the same time, if each needs its own transaction.
-const EACH_AT_ONCE: usize = 16;
+const MAX_CONCURRENT_JOBS: usize = 16;
 
 /// Creates, reads and changes stock records. Each method fails with a [`RepositoryError`].
 pub trait StockRepository: fmt::Debug + Send + Sync {
@@ -74,8 +74,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// Returns their verdicts in the same order.
     #[doc(hidden)]
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
-        let verdicts = stream::iter(jobs).map(|job| self.run(job));
-        Box::pin(verdicts.buffered(EACH_AT_ONCE).collect())
+        let results = stream::iter(jobs).map(|job| self.run(job));
+        Box::pin(results.buffered(MAX_CONCURRENT_JOBS).collect())
     }
 
     /// Makes one change under a new id. Returns the record after it.
@@ -136,9 +136,9 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
 
 /// Converts a verdict into the result type of the public API.
 pub(crate) async fn public_view(
-    verdict: impl Future<Output = JobResult>,
+    result: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {
-    Ok(verdict.await.map_err(JobError::into_error)?.answer)
+    Ok(result.await.map_err(JobError::into_error)?.answer)
 }
 
 /// Where a read has found its record: in one of the two caches, or in the database.

@@ -55,7 +55,7 @@ pub(crate) const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a forwarded request waits for a record's lease. All requests of a message share one
 /// response, so a longer wait would delay requests for other records. The sender gets the request
 /// back, and waits for the lease itself.
-pub(crate) const FORWARDED_LEASE_WAIT: Duration = Duration::from_millis(100);
+pub(crate) const FORWARDED_LEASE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// How long a forwarded request may wait for its transaction. Then the sender gets it back.
 pub(crate) const FORWARDED_QUEUE_WAIT: Duration = Duration::from_millis(600);
@@ -89,7 +89,7 @@ const _: () = {
     // overloaded, or waits for a locked row, must respond before the forwarding instance times out.
     // A retry with `MEDIUM_ROW_WAIT` can take longer. The forwarding instance then runs the request
     // itself, which costs only time.
-    assert!(is_shorter(FORWARDED_LEASE_WAIT, FORWARDED_QUEUE_WAIT));
+    assert!(is_shorter(FORWARDED_LEASE_TIMEOUT, FORWARDED_QUEUE_WAIT));
     let longest_wait = FORWARDED_QUEUE_WAIT.saturating_add(SHORT_ROW_WAIT);
     assert!(is_shorter(longest_wait, WRITER_TIMEOUT));
     // A writer that cannot commit releases its lease, and stays out of the election for

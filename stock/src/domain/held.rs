@@ -43,7 +43,7 @@ impl Held {
     }
 
     /// The units from which `operation` takes, and their name.
-    pub(super) fn source(self, operation: Operation) -> (u64, &'static str) {
+    pub(super) fn source_level(self, operation: Operation) -> (u64, &'static str) {
         match operation {
             Operation::Release | Operation::Deduct => (self.reserved, "reserved"),
             _ => (self.locked, "locked"),
@@ -52,7 +52,7 @@ impl Held {
 
     /// Says how many units an order has for `operation`, and what to do if its units are in another
     /// state.
-    pub(super) fn shortage(self, operation: Operation) -> String {
+    pub(super) fn describe_shortage(self, operation: Operation) -> String {
         let Self { locked, reserved } = self;
         match operation {
             Operation::Release if locked > 0 => {

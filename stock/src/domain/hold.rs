@@ -106,8 +106,8 @@ impl Hold {
         // of this program do. If an old and a new instance both expire the hold, they use the same
         // id. The second request then counts as a retry, so the units are unlocked only once.
         let request_id = match holds.len() {
-            1 => RequestId::of_expiry(id, ended_at, first.held.locked),
-            count => RequestId::of_expiry(id, ended_at, format_args!("x{count}")),
+            1 => RequestId::for_expiry(id, ended_at, first.held.locked),
+            count => RequestId::for_expiry(id, ended_at, format_args!("x{count}")),
         };
         let changes = holds.iter().map(Self::expiry_change);
         Some(Request::with_id(
@@ -125,7 +125,7 @@ impl Hold {
     }
 
     /// The hold after a change. `hold` is `None` if the order had none.
-    fn after(
+    fn after_change(
         hold: Option<&Self>,
         stock_id: u64,
         order_id: &OrderId,
@@ -145,7 +145,7 @@ impl Hold {
         let mut held = hold
             .held
             .apply(operation, quantity)
-            .ok_or_else(|| hold.exceeded(operation, quantity))?;
+            .ok_or_else(|| hold.exceeded_error(operation, quantity))?;
         if change.ended_at.is_some() && planted("holds-kept-when-over") {
             held = hold.held;
         }
@@ -171,7 +171,7 @@ impl Hold {
     }
 
     /// The error for a request of more units than the order holds, or still holds.
-    fn exceeded(&self, operation: Operation, quantity: u64) -> Refusal {
+    fn exceeded_error(&self, operation: Operation, quantity: u64) -> Refusal {
         let order_id = self.order_id.clone();
         match operation {
             Operation::Unlock | Operation::Reserve if self.lapsed => {
@@ -204,7 +204,7 @@ impl Hold {
                 Some(hold) if hold.state == HoldState::Expired => Refusal::HoldExpired {
                     order_id: order_id.clone(),
                 },
-                Some(hold) => hold.exceeded(change.operation, change.quantity.get()),
+                Some(hold) => hold.exceeded_error(change.operation, change.quantity.get()),
             });
         }
         Ok(Self {
@@ -225,7 +225,7 @@ impl Hold {
 
 /// Applies a change to the levels of a record, to the sum of its open holds, and to the hold of the
 /// order, if one is named.
-pub(crate) fn apply(
+pub(crate) fn apply_change(
     row: &StockRow,
     hold: Option<&Hold>,
     change: &Change,
@@ -240,7 +240,10 @@ pub(crate) fn apply(
             locked: before.locked(),
             reserved: before.reserved(),
         };
-        let ((units, level), (held, _)) = (all.source(operation), row.held.source(operation));
+        let ((units, level), (held, _)) = (
+            all.source_level(operation),
+            row.held.source_level(operation),
+        );
         return Err(Refusal::IsHeld {
             units,
             level,
@@ -248,13 +251,13 @@ pub(crate) fn apply(
             quantity: quantity.get(),
         });
     };
-    if change.is_mark() {
+    if change.is_empty_cancellation() {
         return Ok((before, row.held, None));
     }
     // Check the units that this order holds before the totals of the stock record, because the
     // first check gives the more precise error. For example, if the order's lock has expired, both
     // checks fail, but only the hold shows that it expired.
-    let hold = Hold::after(hold, row.record.id, order_id, change)?;
+    let hold = Hold::after_change(hold, row.record.id, order_id, change)?;
     if change.is_extension() {
         return Ok((before, row.held, Some(hold)));
     }

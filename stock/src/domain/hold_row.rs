@@ -67,7 +67,12 @@ impl From<Hold> for HoldRow {
 impl HoldRow {
     /// The row after a change that has made `hold`. `before` has the order's holds of that variant,
     /// sorted by warehouse.
-    pub(super) fn after(before: &[&Self], hold: Hold, product_id: Id, change: &Change) -> Self {
+    pub(super) fn after_change(
+        before: &[&Self],
+        hold: Hold,
+        product_id: Id,
+        change: &Change,
+    ) -> Self {
         let index = before.iter().position(|row| row.hold.key == hold.key);
         let mut row = match index {
             Some(index) => Self {
@@ -85,7 +90,7 @@ impl HoldRow {
         };
         let units = change.quantity.get();
         if change.operation != Operation::Lock {
-            row.totals = row.totals.and_then(|totals| totals.after(change));
+            row.totals = row.totals.and_then(|totals| totals.after_change(change));
             return row;
         }
         row.ordered = (row.ordered + units).min(MAX_INTEGER);
@@ -100,15 +105,15 @@ impl HoldRow {
     }
 
     /// The units that were shipped and not returned. 0 if that is unknown.
-    pub(super) fn returnable(&self) -> u64 {
+    pub(super) fn returnable_units(&self) -> u64 {
         let totals = self.totals.unwrap_or_default();
         totals.shipped.saturating_sub(totals.returned)
     }
 
     /// The units that count towards a limit.
-    pub(super) fn bought(&self) -> u64 {
+    pub(super) fn units_toward_limit(&self) -> u64 {
         match self.totals {
-            Some(_) => self.hold.held.locked + self.hold.held.reserved + self.returnable(),
+            Some(_) => self.hold.held.locked + self.hold.held.reserved + self.returnable_units(),
             None => self.ordered,
         }
     }
@@ -118,7 +123,9 @@ impl HoldRow {
     pub(super) fn may_be_paid(&self) -> bool {
         let was_shipped = self
             .totals
-            .map_or(self.hold.state == HoldState::Closed, |it| it.shipped > 0);
+            .map_or(self.hold.state == HoldState::Closed, |totals| {
+                totals.shipped > 0
+            });
         self.hold.held.reserved > 0 || was_shipped
     }
 
@@ -132,7 +139,7 @@ impl HoldRow {
 impl Totals {
     /// The totals after a change that is no lock. `None` if one of them would be too large for
     /// JSON.
-    fn after(mut self, change: &Change) -> Option<Self> {
+    fn after_change(mut self, change: &Change) -> Option<Self> {
         let units = change.quantity.get();
         let total = match change.operation {
             Operation::Unlock if change.ended_at.is_some() => {

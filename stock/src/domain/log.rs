@@ -47,7 +47,7 @@ impl LogEntry {
             Intent::Remove => self.before.stock().checked_sub(self.after.stock()),
             _ => Some(self.quantity.get()),
         };
-        change.candidates().any(|key| key == self.key)
+        change.candidate_keys().any(|key| key == self.key)
             && self.action == change.operation
             && quantity == Some(change.quantity.get())
             && self.order_id == change.order_id
@@ -79,7 +79,7 @@ pub(crate) struct Entry {
 impl Entry {
     /// Whether this entry was written for a change that asked for the same, in a request with this
     /// fingerprint.
-    pub(crate) fn is_of(&self, change: &Change, fingerprint: Option<&str>) -> bool {
+    pub(crate) fn matches(&self, change: &Change, fingerprint: Option<&str>) -> bool {
         self.change.is_of(change) && self.note == change.note_in(fingerprint)
     }
 }

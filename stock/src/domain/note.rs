@@ -20,16 +20,16 @@ impl Reason {
     ///
     /// [`InvalidText`].
     pub fn new(text: &str) -> Result<Self, InvalidText> {
-        checked("reason", text, MAX_REASON).map(Self)
+        validate_text("reason", text, MAX_REASON).map(Self)
     }
 
     /// The reason of a removal that names none.
-    pub(crate) fn removed() -> Self {
+    pub(crate) fn default_for_removal() -> Self {
         Self("removed".into())
     }
 
     /// The reason of a return that names none.
-    pub(crate) fn returned() -> Self {
+    pub(crate) fn default_for_return() -> Self {
         Self("returned".into())
     }
 
@@ -63,7 +63,7 @@ impl Reference {
     ///
     /// [`InvalidText`].
     pub fn new(text: &str) -> Result<Self, InvalidText> {
-        checked("reference", text, MAX_REFERENCE).map(Self)
+        validate_text("reference", text, MAX_REFERENCE).map(Self)
     }
 
     /// A reference from the database.
@@ -98,7 +98,7 @@ pub struct Note {
 
 impl Note {
     /// `None` if the note says nothing.
-    pub(crate) fn unless_empty(self) -> Option<Self> {
+    pub(crate) fn non_empty(self) -> Option<Self> {
         (self != Self::default()).then_some(self)
     }
 }
@@ -112,7 +112,7 @@ pub struct InvalidText {
     limit: usize,
 }
 
-fn checked(field: &'static str, text: &str, limit: usize) -> Result<Arc<str>, InvalidText> {
+fn validate_text(field: &'static str, text: &str, limit: usize) -> Result<Arc<str>, InvalidText> {
     let length = text.chars().count();
     let fault = if length == 0 {
         "is empty".to_owned()

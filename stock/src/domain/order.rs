@@ -116,7 +116,8 @@ impl OrderLine {
 
     /// The lock of this line, without its order.
     pub(crate) fn change(&self) -> Result<Change, InvalidRequest> {
-        let mut change = Change::lock_in(self.variant_id, &self.warehouse_ids, self.quantity)?;
+        let mut change =
+            Change::lock_in_first_of(self.variant_id, &self.warehouse_ids, self.quantity)?;
         change.keep = self.keep;
         change.limit = self.limit;
         change.check()?;
@@ -124,7 +125,7 @@ impl OrderLine {
     }
 
     /// The units that this line moves.
-    fn portion(&self) -> Result<Portion, InvalidRequest> {
+    fn to_portion(&self) -> Result<Portion, InvalidRequest> {
         let count = self.warehouse_ids.len();
         if count > MAX_WAREHOUSES {
             return Err(InvalidRequest::Warehouses { count });
@@ -182,7 +183,7 @@ impl OrderRequest {
             Verb::Lock { lines, .. } if self.replace && lines.is_empty() => {
                 return Err(InvalidRequest::EmptyCart);
             }
-            Verb::Lock { lines, expires_in } => self.locks(lines, *expires_in)?,
+            Verb::Lock { lines, expires_in } => self.lock_changes(lines, *expires_in)?,
             _ if self.replace => return Err(InvalidRequest::ReplaceWithoutLock),
             _ if customer.is_some() => return Err(InvalidRequest::CustomerWithoutLock),
             _ => Vec::new(),
@@ -190,15 +191,15 @@ impl OrderRequest {
         let mut request = Request::with_id(self.request_id.clone(), changes);
         request.order = Some(Box::new(WholeOrder {
             order_id: self.order_id.clone(),
-            kind: self.kind(customer)?,
+            kind: self.order_kind(customer)?,
             note: self.note(),
             keys: Vec::new(),
         }));
         Ok(request)
     }
 
-    fn kind(&self, customer: Option<Customer>) -> Result<OrderKind, InvalidRequest> {
-        let lines = self.portions()?;
+    fn order_kind(&self, customer: Option<Customer>) -> Result<OrderKind, InvalidRequest> {
+        let lines = self.lines_to_move()?;
         let moving = |movement, lines| OrderKind::Move { movement, lines };
         Ok(match self.verb {
             Verb::Lock { .. } if self.replace => OrderKind::Replace { customer },
@@ -216,7 +217,10 @@ impl OrderRequest {
     fn note(&self) -> Note {
         let reason = match self.verb {
             Verb::Lock { .. } => return Note::default(),
-            Verb::Return => self.reason.clone().or_else(|| Some(Reason::returned())),
+            Verb::Return => self
+                .reason
+                .clone()
+                .or_else(|| Some(Reason::default_for_return())),
             _ => self.reason.clone(),
         };
         Note {
@@ -226,7 +230,7 @@ impl OrderRequest {
         }
     }
 
-    fn portions(&self) -> Result<Vec<Portion>, InvalidRequest> {
+    fn lines_to_move(&self) -> Result<Vec<Portion>, InvalidRequest> {
         match (&self.verb, &self.lines) {
             (Verb::Return, None) => Err(InvalidRequest::Lines { count: 0 }),
             (_, None) => Ok(Vec::new()),
@@ -234,18 +238,18 @@ impl OrderRequest {
                 Err(InvalidRequest::LinesWithoutMove)
             }
             (_, Some(lines)) => {
-                check_count(lines)?;
-                lines.iter().map(OrderLine::portion).collect()
+                check_line_count(lines)?;
+                lines.iter().map(OrderLine::to_portion).collect()
             }
         }
     }
 
-    fn locks(
+    fn lock_changes(
         &self,
         lines: &[OrderLine],
         expires_in: Option<ExpiresIn>,
     ) -> Result<Vec<Change>, InvalidRequest> {
-        check_count(lines)?;
+        check_line_count(lines)?;
         if self.customer.is_none() && lines.iter().any(|line| line.limit.is_some()) {
             return Err(InvalidRequest::NoCustomer);
         }
@@ -262,7 +266,7 @@ impl OrderRequest {
     }
 }
 
-fn check_count(lines: &[OrderLine]) -> Result<(), InvalidRequest> {
+fn check_line_count(lines: &[OrderLine]) -> Result<(), InvalidRequest> {
     match lines.len() {
         1..=MAX_ORDER_RECORDS => Ok(()),
         count => Err(InvalidRequest::Lines { count }),

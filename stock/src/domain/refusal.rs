@@ -25,7 +25,7 @@ pub enum Refusal {
     },
     #[error("order {order_id} has no units of this item: lock some with this `order_id` first")]
     HoldNotFound { order_id: OrderId },
-    #[error("{quantity} units requested, but order {order_id} has {}", held.shortage(*operation))]
+    #[error("{quantity} units requested, but order {order_id} has {}", held.describe_shortage(*operation))]
     HoldExceeded {
         order_id: OrderId,
         held: Held,

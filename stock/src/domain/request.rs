@@ -87,7 +87,7 @@ impl Request {
     ///
     /// [`InvalidRequest`].
     pub fn check(&self) -> Result<(), InvalidRequest> {
-        if !self.follows_holds() && !(1..=MAX_CHANGES).contains(&self.changes.len()) {
+        if !self.derives_changes_from_holds() && !(1..=MAX_CHANGES).contains(&self.changes.len()) {
             return Err(InvalidRequest::Changes {
                 count: self.changes.len(),
             });
@@ -100,7 +100,7 @@ impl Request {
     #[must_use]
     pub fn keys(&self) -> Vec<StockKey> {
         let mut keys = Vec::with_capacity(self.changes.len());
-        keys.extend(self.changes.iter().flat_map(Change::candidates));
+        keys.extend(self.changes.iter().flat_map(Change::candidate_keys));
         if let Some(order) = &self.order {
             keys.extend(&order.keys);
         }
@@ -123,7 +123,7 @@ impl Request {
 
     /// Whether the request has no changes of its own, because they follow from the holds of its
     /// order.
-    pub(crate) fn follows_holds(&self) -> bool {
+    pub(crate) fn derives_changes_from_holds(&self) -> bool {
         self.order_kind().is_some_and(|kind| !kind.has_changes())
     }
 

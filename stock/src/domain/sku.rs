@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub const MAX_SKU: usize = 128;
 
 /// How many characters of an invalid SKU its error quotes.
-const QUOTED: usize = 40;
+const MAX_QUOTED_CHARS: usize = 40;
 
 /// Another name of a variant: 1 to 128 bytes of UTF-8, without control characters and outer spaces.
 ///
@@ -37,7 +37,7 @@ impl Sku {
             return Ok(Self(text.into()));
         };
         Err(InvalidSku {
-            start: text.chars().take(QUOTED).collect(),
+            start: text.chars().take(MAX_QUOTED_CHARS).collect(),
             reason,
         })
     }

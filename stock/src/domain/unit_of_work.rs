@@ -19,7 +19,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use self::draft::{Draft, Edits};
-use self::state::{HoldSlot, RowSlot, State};
+use self::state::{State, TrackedHold, TrackedRow};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Hold, Refusal};
 use crate::domain::hold_row::HoldRow;
@@ -40,9 +40,9 @@ pub struct UnitOfWork {
     state: State,
     /// The entries that were in the log already, followed by those of the new changes.
     entries: Vec<Entry>,
-    logged_before: usize,
+    first_new_entry: usize,
     /// The entries of each request that was applied.
-    known: HashMap<RequestId, Range<usize>>,
+    entries_by_request: HashMap<RequestId, Range<usize>>,
 }
 
 impl UnitOfWork {
@@ -51,16 +51,16 @@ impl UnitOfWork {
     pub fn put_row(&mut self, row: StockRow, fence: Option<u64>) {
         self.state.rows.insert(
             row.record.key,
-            RowSlot {
-                read: row,
-                now: row,
+            TrackedRow {
+                original: row,
+                current: row,
                 fence,
             },
         );
     }
 
     pub(crate) fn put_hold_row(&mut self, row: HoldRow) {
-        self.state.put_hold(HoldSlot {
+        self.state.put_hold(TrackedHold {
             row,
             has_changed: false,
         });
@@ -73,14 +73,14 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one
     /// request are together, in the order of their position. Must be called before any request is
     /// decided.
-    pub(crate) fn put_logged(&mut self, entries: Vec<Entry>) {
+    pub(crate) fn put_logged_entries(&mut self, entries: Vec<Entry>) {
         for (index, entry) in entries.iter().enumerate() {
-            self.known
+            self.entries_by_request
                 .entry(entry.change.request_id.clone())
                 .or_insert(index..index)
                 .end = index + 1;
         }
-        self.logged_before = entries.len();
+        self.first_new_entry = entries.len();
         self.entries = entries;
     }
 
@@ -88,25 +88,29 @@ impl UnitOfWork {
     /// gets its first response.
     pub(crate) fn decide(&mut self, request: &Request) -> Result<FullAnswer, Rejected> {
         let request_id = request.request_id.clone();
-        let known = self.known.get(&request_id).cloned();
+        let known = self.entries_by_request.get(&request_id).cloned();
         let replayed = known.is_some();
         let (entries, records) = match known {
             Some(entries) => {
-                let records = self.first_records(request, &self.entries[entries.clone()])?;
+                let records = self.replay_records(request, &self.entries[entries.clone()])?;
                 (entries, records)
             }
             None => {
-                let applied = self.edits_of(request)?.merge_into(&mut self.state);
+                let applied = self.draft_edits(request)?.merge_into(&mut self.state);
                 let records = applied.iter().map(|applied| applied.record).collect();
                 let entries = self.entries.len()..self.entries.len() + applied.len();
-                self.entries.extend(applied.into_iter().map(|it| it.entry));
-                self.known.insert(request_id.clone(), entries.clone());
+                self.entries
+                    .extend(applied.into_iter().map(|applied| applied.entry));
+                self.entries_by_request
+                    .insert(request_id.clone(), entries.clone());
                 (entries, records)
             }
         };
         let first = self.entries[entries].first();
         Ok(FullAnswer {
-            lost_lines: first.map(|it| it.lost_lines.clone()).unwrap_or_default(),
+            lost_lines: first
+                .map(|entry| entry.lost_lines.clone())
+                .unwrap_or_default(),
             answer: Answer {
                 request_id,
                 records,
@@ -116,14 +120,14 @@ impl UnitOfWork {
     }
 
     /// What a new request changes.
-    fn edits_of(&self, request: &Request) -> Result<Edits, Rejected> {
+    fn draft_edits(&self, request: &Request) -> Result<Edits, Rejected> {
         for (line, change) in request.changes.iter().enumerate() {
-            self.check_expected(change)
+            self.check_preconditions(change)
                 .map_err(|rejection| rejection.at(line))?;
         }
         let mut draft = Draft::new(&self.state, request);
         match &request.order {
-            Some(order) => change_order(&mut draft, order)?,
+            Some(order) => apply_to_order(&mut draft, order)?,
             None => apply_all(&mut draft, &request.changes)?,
         }
         Ok(draft.edits)
@@ -131,14 +135,14 @@ impl UnitOfWork {
 
     /// The number of a record in the database. `None` if there is no such record.
     pub(crate) fn record_id(&self, key: StockKey) -> Option<u64> {
-        Some(self.state.rows.get(&key)?.now.record.id)
+        Some(self.state.rows.get(&key)?.current.record.id)
     }
 
     /// The present state of those of these records that exist and are not resident.
-    pub(crate) fn records(&self, keys: &[StockKey]) -> Vec<StockRecord> {
+    pub(crate) fn current_records(&self, keys: &[StockKey]) -> Vec<StockRecord> {
         let rows = keys.iter().filter_map(|key| self.state.rows.get(key));
-        rows.filter(|slot| slot.now.resident_epoch.is_none())
-            .map(|slot| slot.now.record)
+        rows.filter(|tracked| tracked.current.resident_epoch.is_none())
+            .map(|tracked| tracked.current.record)
             .collect()
     }
 
@@ -148,17 +152,17 @@ impl UnitOfWork {
             .state
             .rows
             .into_values()
-            .filter(|slot| slot.now != slot.read);
+            .filter(|tracked| tracked.current != tracked.original);
         let rows = changed
-            .map(|slot| RowWrite::new(&slot.read, slot.now))
+            .map(|tracked| RowWrite::new(&tracked.original, tracked.current))
             .collect();
-        let mut entries = self.entries.split_off(self.logged_before);
+        let mut entries = self.entries.split_off(self.first_new_entry);
         entries.sort_unstable_by_key(|entry| (entry.change.key, entry.change.version));
         let mut holds: Vec<_> = self
             .state
             .holds
             .into_values()
-            .filter_map(|slot| slot.has_changed.then_some(slot.row))
+            .filter_map(|tracked| tracked.has_changed.then_some(tracked.row))
             .collect();
         holds.sort_unstable_by(|a, b| {
             (a.hold.key, &a.hold.order_id).cmp(&(b.hold.key, &b.hold.order_id))
@@ -172,11 +176,11 @@ impl UnitOfWork {
     }
 
     /// Compares version and stock of the record with those that the caller expects.
-    fn check_expected(&self, change: &Change) -> Result<(), Rejection> {
+    fn check_preconditions(&self, change: &Change) -> Result<(), Rejection> {
         let key = change.key;
         // Skip the check if the record is missing. Applying the change reports that error later.
-        let Some(RowSlot {
-            now: StockRow { record, .. },
+        let Some(TrackedRow {
+            current: StockRow { record, .. },
             ..
         }) = self.state.rows.get(&key)
         else {
@@ -196,7 +200,7 @@ impl UnitOfWork {
 
     /// The records of the first response, from the entries that the log has under the id of the
     /// request.
-    fn first_records(
+    fn replay_records(
         &self,
         request: &Request,
         entries: &[Entry],
@@ -209,12 +213,12 @@ impl UnitOfWork {
         }
         let logged = || entries.iter().map(|entry| &entry.change);
         if let Some(order) = &request.order {
-            order.require_locked(&request.keys(), logged().map(|change| change.key))?;
+            order.require_rows_locked(&request.keys(), logged().map(|change| change.key))?;
         }
         logged()
             .map(|change| {
-                let slot = self.state.rows.get(&change.key).ok_or_else(conflict)?;
-                Ok(change.record_after(slot.now.record.product_id))
+                let tracked = self.state.rows.get(&change.key).ok_or_else(conflict)?;
+                Ok(change.record_after(tracked.current.record.product_id))
             })
             .collect()
     }
@@ -230,9 +234,9 @@ fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), Rejected> 
 }
 
 /// Applies a request for a whole order, and checks the limits of the order's customer.
-fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
+fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
     let request = draft.request;
-    let customer = draft.customer_of(order)?;
+    let customer = draft.resolve_customer(order)?;
     match &order.kind {
         OrderKind::Lock { .. } => {
             apply_all(draft, &request.changes)?;
@@ -240,7 +244,7 @@ fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejecte
             if let Some(first) = draft.edits.applied.first_mut() {
                 first.entry.lost_lines = lost_lines;
             }
-            draft.renew_order(order)?;
+            draft.finish_order_lock(order)?;
         }
         OrderKind::Replace { .. } => draft.replace_cart(order)?,
         OrderKind::Move { lines, .. } if lines.is_empty() => change_all_holds(draft, order)?,
@@ -258,7 +262,7 @@ fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejecte
 fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
     let changes = order.changes_of_holds(&draft.holds_of(&order.order_id))?;
     let needed = changes.iter().map(|change| change.key);
-    order.require_locked(&draft.request.keys(), needed)?;
+    order.require_rows_locked(&draft.request.keys(), needed)?;
     apply_all(draft, &changes)
 }
 
@@ -271,7 +275,7 @@ fn is_retry(request: &Request, entries: &[Entry]) -> bool {
         // retry only if each change matches the entry at the same position.
         let mut both = entries.iter().zip(&request.changes);
         return entries.len() == request.changes.len()
-            && both.all(|(entry, change)| entry.is_of(change, fingerprint.as_deref()));
+            && both.all(|(entry, change)| entry.matches(change, fingerprint.as_deref()));
     };
     // The request acts on an existing order, as a payment does. Do not compare the records and
     // quantities of the log entries. They depend on what the order held when the first request ran,
@@ -281,7 +285,10 @@ fn is_retry(request: &Request, entries: &[Entry]) -> bool {
             let asked = entry.note.asked.as_ref();
             asked.is_some_and(|asked| asked.ends_with(fingerprint))
         }
-        None => entry.is_of(&order.change(entry.change.key, entry.change.quantity), None),
+        None => entry.matches(
+            &order.hold_change(entry.change.key, entry.change.quantity),
+            None,
+        ),
     })
 }
 

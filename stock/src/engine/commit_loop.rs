@@ -23,43 +23,43 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::queue::Queue;
-use self::queued::Queued;
+use self::queued::QueuedJob;
 use super::error::RepositoryError;
-use super::leases::{Admission, LeaseKeeper, LeaseResponse, Queuing, Response};
+use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseResponse, Queuing};
 use super::stuck_keys;
-use super::stuck_rows::{RowWaiter, StuckRows, Versions};
-use super::transaction::{Leases, Outcome, Runner};
+use super::stuck_rows::{RowVersions, RowWaiter, StuckRows};
+use super::transaction::{JobOutcome, Leases, TransactionRunner};
 use super::waits::Wait;
 use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
 use crate::failpoint;
 use crate::store::LockWait;
 use crate::store::conflict::Cause;
-use crate::timing::FORWARDED_LEASE_WAIT;
+use crate::timing::FORWARDED_LEASE_TIMEOUT;
 
 /// The most changes in one transaction. A larger transaction takes longer, without raising the
 /// throughput.
-const CHANGES_PER_TRANSACTION: usize = 2_000;
+const MAX_CHANGES_PER_TRANSACTION: usize = 2_000;
 
 /// How many jobs may wait.
-const MAX_WAITING: usize = 32_768;
+const MAX_WAITING_JOBS: usize = 32_768;
 
 /// The longest wait for more jobs before a transaction starts.
 ///
 /// The clients of one transaction get their responses at once, and often send their next requests
 /// at once. Without the wait, the fastest client would get a transaction of its own, and all others
 /// would wait behind it.
-const GATHER: Duration = Duration::from_micros(200);
+const GATHER_TIMEOUT: Duration = Duration::from_micros(200);
 
 /// A job fails when it has lost this many leases.
 const MAX_LOST_LEASES: u32 = 3;
 
 /// How often unused leases and late jobs are checked while nothing else happens.
-const TICK: Duration = Duration::from_millis(5);
+const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The jobs of one transaction.
-struct Selection {
-    jobs: Vec<Queued>,
+struct SelectedJobs {
+    jobs: Vec<QueuedJob>,
     leases: Leases,
     /// [`LockWait::None`] for a retry of stuck rows.
     lock_wait: LockWait,
@@ -67,21 +67,21 @@ struct Selection {
 
 /// Which waiting jobs a transaction takes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Rows {
-    Stuck,
-    Others,
+enum JobFilter {
+    WithStuckRows,
+    WithoutStuckRows,
 }
 
 /// The state of the task.
 struct CommitLoop {
-    runner: Arc<Runner>,
-    arrivals: mpsc::UnboundedReceiver<Queued>,
-    waiting: Vec<Queued>,
+    runner: Arc<TransactionRunner>,
+    arrivals: mpsc::UnboundedReceiver<QueuedJob>,
+    waiting: Vec<QueuedJob>,
     leases: LeaseKeeper,
     /// The transaction under way.
-    transaction: JoinSet<(Selection, Vec<Outcome>)>,
+    transaction: JoinSet<(SelectedJobs, Vec<JobOutcome>)>,
     /// How many jobs the last transaction had.
-    last_size: usize,
+    last_job_count: usize,
     stuck_rows: StuckRows,
     row_waiter: RowWaiter,
     /// Whether jobs are no longer accepted.
@@ -90,9 +90,9 @@ struct CommitLoop {
 
 impl CommitLoop {
     fn new(
-        runner: Arc<Runner>,
+        runner: Arc<TransactionRunner>,
         locks: Option<(Redlock, Queuing)>,
-        arrivals: mpsc::UnboundedReceiver<Queued>,
+        arrivals: mpsc::UnboundedReceiver<QueuedJob>,
     ) -> Self {
         Self {
             leases: LeaseKeeper::new(runner.store.clone(), locks, runner.meters.clone()),
@@ -101,7 +101,7 @@ impl CommitLoop {
             arrivals,
             waiting: Vec::new(),
             transaction: JoinSet::new(),
-            last_size: 0,
+            last_job_count: 0,
             stuck_rows: StuckRows::default(),
             is_closing: false,
         }
@@ -109,7 +109,7 @@ impl CommitLoop {
 
     /// Runs until it is closed or its queue is dropped, and every job has its verdict.
     async fn run(mut self, closing: CancellationToken) {
-        let mut tick = tokio::time::interval(TICK);
+        let mut tick = tokio::time::interval(HOUSEKEEPING_INTERVAL);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while !self.is_closing || !self.waiting.is_empty() || !self.transaction.is_empty() {
             tokio::select! {
@@ -117,9 +117,9 @@ impl CommitLoop {
                 // Ignore a transaction that has panicked. Its jobs were dropped, so their callers
                 // get `OutcomeUnknown`.
                 Some(finished) = self.transaction.join_next() => if let Ok((selection, outcomes)) = finished {
-                    self.finish(selection, outcomes);
+                    self.finish_transaction(selection, outcomes);
                 },
-                Some(response) = self.leases.next_response() => self.take_lease(response),
+                Some(response) = self.leases.next_response() => self.handle_lease_response(response),
                 () = closing.cancelled(), if !self.is_closing => {
                     self.receive_all();
                     self.is_closing = true;
@@ -128,10 +128,10 @@ impl CommitLoop {
                     Some(queued) => self.receive(queued),
                     None => self.is_closing = true,
                 },
-                _ = tick.tick(), if !self.waiting.is_empty() || !self.leases.table.is_empty() => self.reject_late(),
+                _ = tick.tick(), if !self.waiting.is_empty() || !self.leases.table.is_empty() => self.reject_overdue_jobs(),
             }
             if self.transaction.is_empty() {
-                self.gather().await;
+                self.gather_jobs().await;
                 self.start_transaction();
             }
             self.leases.send_requests();
@@ -139,8 +139,8 @@ impl CommitLoop {
         self.close().await;
     }
 
-    fn receive(&mut self, mut queued: Queued) {
-        if self.waiting.len() >= MAX_WAITING {
+    fn receive(&mut self, mut queued: QueuedJob) {
+        if self.waiting.len() >= MAX_WAITING_JOBS {
             self.runner.meters.overloaded.increment(1);
             return queued.finish(Err(RepositoryError::Overloaded.into()));
         }
@@ -148,7 +148,9 @@ impl CommitLoop {
             queued.job.lease = None;
         }
         if let Some(key) = queued.job.lease {
-            self.leases.table.want(key, queued.until, Instant::now());
+            self.leases
+                .table
+                .request_if_needed(key, queued.deadline, Instant::now());
         }
         self.waiting.push(queued);
     }
@@ -162,23 +164,23 @@ impl CommitLoop {
     }
 
     /// Rejects jobs whose rows or leases were not free in time.
-    fn reject_late(&mut self) {
+    fn reject_overdue_jobs(&mut self) {
         let now = Instant::now();
-        for late in self.waiting.extract_if(.., |queued| queued.is_late(now)) {
+        for late in self.waiting.extract_if(.., |queued| queued.is_overdue(now)) {
             late.finish(Err(Cause::NotBegunInTime.into()));
         }
     }
 
-    /// Receives new jobs until as many wait as the last transaction had, or until `GATHER` has
-    /// passed.
-    async fn gather(&mut self) {
-        let began = Instant::now();
+    /// Receives new jobs until as many wait as the last transaction had, or until `GATHER_TIMEOUT`
+    /// has passed.
+    async fn gather_jobs(&mut self) {
+        let started = Instant::now();
         loop {
             while let Some(response) = self.leases.ready_response() {
-                self.take_lease(response);
+                self.handle_lease_response(response);
             }
             self.receive_all();
-            if self.waiting.len() >= self.last_size || began.elapsed() >= GATHER {
+            if self.waiting.len() >= self.last_job_count || started.elapsed() >= GATHER_TIMEOUT {
                 return;
             }
             tokio::task::yield_now().await;
@@ -187,7 +189,7 @@ impl CommitLoop {
 
     /// Starts the next transaction, if there is anything to do.
     fn start_transaction(&mut self) {
-        let mut selection = self.select(Instant::now());
+        let mut selection = self.select_jobs(Instant::now());
         if selection.jobs.is_empty() {
             return;
         }
@@ -202,15 +204,15 @@ impl CommitLoop {
     }
 
     /// Chooses the jobs for stuck rows if their retry is due, and otherwise all others.
-    fn select(&mut self, now: Instant) -> Selection {
-        if self.stuck_rows.take_retry(now) {
-            let retry = self.take_jobs(Rows::Stuck, now);
+    fn select_jobs(&mut self, now: Instant) -> SelectedJobs {
+        if self.stuck_rows.start_retry_if_due(now) {
+            let retry = self.take_jobs(JobFilter::WithStuckRows, now);
             if !retry.jobs.is_empty() {
                 return retry;
             }
         }
-        let selection = self.take_jobs(Rows::Others, now);
-        self.last_size = selection.jobs.len();
+        let selection = self.take_jobs(JobFilter::WithoutStuckRows, now);
+        self.last_job_count = selection.jobs.len();
         let is_needed = |key| {
             let mut waiting = self.waiting.iter();
             self.stuck_rows.contains(key) && waiting.any(|queued| queued.job.lease == Some(key))
@@ -221,7 +223,7 @@ impl CommitLoop {
 
     /// Dequeues the jobs that can begin now: either the jobs with a stuck row, or the jobs without.
     /// Drops cancelled jobs, and fails forwarded jobs that would have to wait long.
-    fn take_jobs(&mut self, rows: Rows, now: Instant) -> Selection {
+    fn take_jobs(&mut self, filter: JobFilter, now: Instant) -> SelectedJobs {
         let mut jobs = Vec::new();
         let mut leases = Leases::new();
         let mut changes = 0;
@@ -229,8 +231,8 @@ impl CommitLoop {
             if !queued.is_awaited() {
                 continue;
             }
-            let more = queued.job.size();
-            let is_full = changes > 0 && changes + more > CHANGES_PER_TRANSACTION;
+            let job_size = queued.job.size();
+            let is_full = changes > 0 && changes + job_size > MAX_CHANGES_PER_TRANSACTION;
             let mut keys = queued.job.keys.iter();
             let is_stuck = keys.any(|key| self.stuck_rows.contains(*key));
             let is_forwarded = queued.job.forwarded.is_some();
@@ -238,40 +240,41 @@ impl CommitLoop {
                 queued.finish(Err(Cause::RowsLocked.into()));
                 continue;
             }
-            if is_full || queued.is_paused(now) || is_stuck != (rows == Rows::Stuck) {
+            if is_full || queued.is_paused(now) || is_stuck != (filter == JobFilter::WithStuckRows)
+            {
                 self.waiting.push(queued);
                 continue;
             }
             match self.admit(&queued, &mut leases, now) {
-                Admission::Waits { since }
-                    if is_forwarded && now >= since + FORWARDED_LEASE_WAIT =>
+                Admission::WaitsForLease { since }
+                    if is_forwarded && now >= since + FORWARDED_LEASE_TIMEOUT =>
                 {
                     queued.finish(Err(Cause::NotBegunInTime.into()));
                 }
-                Admission::Waits { .. } => {
+                Admission::WaitsForLease { .. } => {
                     queued.job.waits.begin(Wait::Lease);
                     self.waiting.push(queued);
                 }
-                Admission::Under(_) | Admission::WithoutLease => {
-                    changes += more;
+                Admission::UnderLease(_) | Admission::WithoutLease => {
+                    changes += job_size;
                     jobs.push(queued);
                 }
             }
         }
-        Selection {
-            lock_wait: lock_wait(rows, &jobs, now),
+        SelectedJobs {
+            lock_wait: choose_lock_wait(filter, &jobs, now),
             jobs,
             leases,
         }
     }
 
     /// Decides whether a job may begin. If the job runs under a lease, adds that lease to `leases`.
-    fn admit(&mut self, queued: &Queued, leases: &mut Leases, now: Instant) -> Admission {
+    fn admit(&mut self, queued: &QueuedJob, leases: &mut Leases, now: Instant) -> Admission {
         let Some(key) = queued.job.lease else {
             return Admission::WithoutLease;
         };
-        let admission = self.leases.table.admit(key, queued.until, now);
-        if let Admission::Under(lease) = &admission {
+        let admission = self.leases.table.admit(key, queued.deadline, now);
+        if let Admission::UnderLease(lease) = &admission {
             leases.entry(key).or_insert_with(|| lease.clone());
         }
         admission
@@ -279,49 +282,51 @@ impl CommitLoop {
 
     /// Hands out the verdicts of a transaction. Jobs that could not begin go back to the front of
     /// the queue.
-    fn finish(&mut self, finished: Selection, outcomes: Vec<Outcome>) {
+    fn finish_transaction(&mut self, finished: SelectedJobs, outcomes: Vec<JobOutcome>) {
         let is_retry = finished.lock_wait == LockWait::None;
         let mut tried = HashSet::new();
-        let mut locked = Versions::new();
-        let mut again = Vec::new();
+        let mut locked = RowVersions::new();
+        let mut requeued = Vec::new();
         for (mut queued, outcome) in finished.jobs.into_iter().zip(outcomes) {
             if is_retry {
                 tried.extend(&queued.job.keys);
             }
             match outcome {
-                Outcome::Decided(verdict) => queued.finish(verdict),
-                Outcome::NeedsLease { fence_floor, error } => {
+                JobOutcome::Finished(result) => queued.finish(result),
+                JobOutcome::NeedsLease { fence_floor, error } => {
                     if self.replace_lease(&mut queued, fence_floor) {
-                        again.push(queued);
+                        requeued.push(queued);
                     } else {
                         queued.finish(Err(error.into()));
                     }
                 }
-                Outcome::KeyTaken if queued.job.forwarded.is_some() => {
+                JobOutcome::KeyTaken if queued.job.forwarded.is_some() => {
                     queued.finish(Err(Cause::RowsLocked.into()));
                 }
-                Outcome::KeyTaken => {
-                    queued.pause_until(Instant::now() + stuck_keys::RETRY_DELAY);
-                    again.push(queued);
+                JobOutcome::KeyTaken => {
+                    queued.pause_until(Instant::now() + stuck_keys::TAKEN_KEY_RETRY_DELAY);
+                    requeued.push(queued);
                 }
-                Outcome::RowsLocked(rows) => {
+                JobOutcome::RowsLocked(rows) => {
                     queued
                         .job
                         .waits
                         .set_record(rows.first().map(|(key, _)| *key));
                     locked.extend(rows);
                     queued.met_locked_rows = true;
-                    again.push(queued);
+                    requeued.push(queued);
                 }
             }
         }
-        self.waiting.splice(..0, again);
-        self.reject_late();
-        if let Some(key) = self.row_waiter.freed_row() {
+        self.waiting.splice(..0, requeued);
+        self.reject_overdue_jobs();
+        if let Some(key) = self.row_waiter.take_freed_row() {
             self.stuck_rows.remove(key);
         }
         if is_retry {
-            let stuck = self.stuck_rows.retried(&tried, &locked, Instant::now());
+            let stuck = self
+                .stuck_rows
+                .finish_retry(&tried, &locked, Instant::now());
             self.row_waiter.wait_for_one_of(&stuck);
         } else {
             self.runner.meters.alone.increment(locked.len() as u64);
@@ -331,20 +336,20 @@ impl CommitLoop {
 
     /// Requests a new lease with a token above `fence_floor`. Returns false if the job has lost too
     /// many leases, or if `fence_floor` is larger than the lock manager accepts.
-    fn replace_lease(&mut self, queued: &mut Queued, fence_floor: u64) -> bool {
+    fn replace_lease(&mut self, queued: &mut QueuedJob, fence_floor: u64) -> bool {
         queued.lost_leases += 1;
         if queued.lost_leases >= MAX_LOST_LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
             return false;
         }
         if let Some(key) = queued.job.lease {
-            self.leases.table.replace(key, fence_floor, queued.until);
+            self.leases.table.replace(key, fence_floor, queued.deadline);
         }
         true
     }
 
     /// Tells the waiting jobs how a request for a lease has ended.
-    fn take_lease(&mut self, (key, response): Response) {
-        match self.leases.accept(key, response) {
+    fn handle_lease_response(&mut self, (key, response): KeyedLeaseResponse) {
+        match self.leases.record_response(key, response) {
             // Another instance of this service holds the record's lease. Let the jobs run without
             // it, because the database's row locks keep instances apart. Jobs that arrived after
             // `asked_at` must ask again: a program outside this service may have taken the lease
@@ -357,13 +362,15 @@ impl CommitLoop {
                 // payment, names no record, so `key` was only a guess. Let it run without the
                 // lease: the transaction looks up the order's real records. All other jobs for this
                 // key fail with "not found".
-                self.waive_lease(key, |queued| queued.job.request.follows_holds());
+                self.waive_lease(key, |queued| {
+                    queued.job.request.derives_changes_from_holds()
+                });
                 self.fail_jobs(key, &Rejection::NotFound { key }.into(), |_| true);
             }
             Some(LeaseResponse::Failed(error)) => {
                 let may_wait = matches!(error, RepositoryError::LockContended { .. });
                 let now = Instant::now();
-                self.fail_jobs(key, &error, |queued| !may_wait || now >= queued.until);
+                self.fail_jobs(key, &error, |queued| !may_wait || now >= queued.deadline);
             }
             _ => {}
         }
@@ -371,7 +378,7 @@ impl CommitLoop {
 
     /// Lets the jobs that wait for the lease of `key` and match `applies` run without a lease,
     /// under row locks alone.
-    fn waive_lease(&mut self, key: StockKey, applies: impl Fn(&Queued) -> bool) {
+    fn waive_lease(&mut self, key: StockKey, applies: impl Fn(&QueuedJob) -> bool) {
         for queued in &mut self.waiting {
             if queued.job.lease == Some(key) && applies(queued) {
                 queued.job.lease = None;
@@ -384,9 +391,9 @@ impl CommitLoop {
         &mut self,
         key: StockKey,
         error: &RepositoryError,
-        applies: impl Fn(&Queued) -> bool,
+        applies: impl Fn(&QueuedJob) -> bool,
     ) {
-        let fails = |queued: &mut Queued| queued.job.lease == Some(key) && applies(queued);
+        let fails = |queued: &mut QueuedJob| queued.job.lease == Some(key) && applies(queued);
         for queued in self.waiting.extract_if(.., fails) {
             queued.finish(Err(error.clone().into()));
         }
@@ -404,13 +411,13 @@ impl CommitLoop {
 }
 
 /// How long a transaction with these jobs waits for locked rows.
-fn lock_wait(rows: Rows, jobs: &[Queued], now: Instant) -> LockWait {
+fn choose_lock_wait(filter: JobFilter, jobs: &[QueuedJob], now: Instant) -> LockWait {
     let has_waited = jobs.iter().any(|queued| queued.met_locked_rows);
-    let has_time = jobs.iter().all(|queued| now < queued.until);
-    match rows {
-        Rows::Stuck => LockWait::None,
-        Rows::Others if has_waited && has_time => LockWait::Medium,
-        Rows::Others => LockWait::Short,
+    let has_time = jobs.iter().all(|queued| now < queued.deadline);
+    match filter {
+        JobFilter::WithStuckRows => LockWait::None,
+        JobFilter::WithoutStuckRows if has_waited && has_time => LockWait::Medium,
+        JobFilter::WithoutStuckRows => LockWait::Short,
     }
 }
 

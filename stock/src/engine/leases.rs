@@ -11,8 +11,8 @@ use redlock::{Guard, Redlock};
 use tokio::task::JoinSet;
 
 pub(crate) use self::held::Queuing;
+use self::request::LeaseRequester;
 pub(super) use self::request::LeaseResponse;
-use self::request::Requester;
 pub(super) use self::table::Admission;
 use self::table::LeaseTable;
 use super::error::RepositoryError;
@@ -22,14 +22,14 @@ use crate::metrics::Meters;
 use crate::store::Store;
 
 /// A record, and the result of the request for its lease.
-pub(super) type Response = (StockKey, LeaseResponse);
+pub(super) type KeyedLeaseResponse = (StockKey, LeaseResponse);
 
 /// Takes and releases leases.
 pub(super) struct LeaseKeeper {
     pub(super) table: LeaseTable,
     /// Without a lock manager, no job asks for a lease.
-    requester: Option<Arc<Requester>>,
-    requests: JoinSet<Response>,
+    requester: Option<Arc<LeaseRequester>>,
+    requests: JoinSet<KeyedLeaseResponse>,
 }
 
 impl LeaseKeeper {
@@ -41,7 +41,8 @@ impl LeaseKeeper {
         let queuing = locks
             .as_ref()
             .map_or(Queuing::BehindAll, |(_, queuing)| *queuing);
-        let requester = locks.map(|(redlock, queuing)| Requester::new(store, redlock, queuing));
+        let requester =
+            locks.map(|(redlock, queuing)| LeaseRequester::new(store, redlock, queuing));
         Self {
             table: LeaseTable::new(meters, queuing),
             requester: requester.map(Arc::new),
@@ -67,18 +68,18 @@ impl LeaseKeeper {
 
     /// Waits for the result of a lease request. Returns `None` if no request is in flight.
     /// Cancel-safe.
-    pub(super) async fn next_response(&mut self) -> Option<Response> {
+    pub(super) async fn next_response(&mut self) -> Option<KeyedLeaseResponse> {
         self.requests.join_next().await?.ok()
     }
 
     /// Returns the result of a finished lease request, without waiting.
-    pub(super) fn ready_response(&mut self) -> Option<Response> {
+    pub(super) fn ready_response(&mut self) -> Option<KeyedLeaseResponse> {
         self.requests.try_join_next()?.ok()
     }
 
     /// Notes the result of a lease request in the table. Returns the response unless the lease was
     /// granted.
-    pub(super) fn accept(
+    pub(super) fn record_response(
         &mut self,
         key: StockKey,
         response: LeaseResponse,
@@ -88,7 +89,7 @@ impl LeaseKeeper {
             LeaseResponse::Granted(guard) => {
                 let is_contended = guard.was_contended();
                 self.table.grant(key, guard, is_contended, now);
-                self.note_quorum(now);
+                self.record_quorum_success(now);
                 return None;
             }
             LeaseResponse::NoQuorum(ref error) => {
@@ -98,15 +99,15 @@ impl LeaseKeeper {
             }
             LeaseResponse::HeldByInstance { .. }
             | LeaseResponse::Failed(RepositoryError::LockContended { .. }) => {
-                self.note_quorum(now);
+                self.record_quorum_success(now);
             }
             LeaseResponse::NoRecord | LeaseResponse::Failed(_) => {}
         }
-        self.table.give_up(key);
+        self.table.forget_request(key);
         Some(response)
     }
 
-    fn note_quorum(&mut self, now: Instant) {
+    fn record_quorum_success(&mut self, now: Instant) {
         if self.table.set_quorum(true, now) {
             tracing::info!("the lock nodes have a quorum again");
         }

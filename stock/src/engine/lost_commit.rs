@@ -9,7 +9,7 @@ use crate::error_chain::chain;
 use crate::store::{Store, StoreError};
 
 /// Time limit for finding the outcome. After that it is unknown.
-const TIME_LIMIT: Duration = Duration::from_secs(5);
+const LOG_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The pause before the second search of the log. It grows with each search.
 const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
@@ -19,20 +19,20 @@ const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
 ///
 /// `entries` must be sorted by record and version. Each attempt locks the row of one entry. If
 /// another transaction keeps that row locked, the next attempt takes the next entry.
-pub(super) async fn find_commit(
+pub(super) async fn check_if_committed(
     store: &Store,
     entries: &[Entry],
-    lost: &StoreError,
+    commit_error: &StoreError,
 ) -> Option<bool> {
     let entries: Vec<_> = entries.iter().map(|entry| entry.change.clone()).collect();
     tracing::warn!(
-        error = %chain(lost),
+        error = %chain(commit_error),
         entries = entries.len(),
         "the response to a commit was lost; looking for its entries in the change log"
     );
     let found = async {
         for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
-            match are_logged(store, &entries, entry.key).await {
+            match are_all_logged(store, &entries, entry.key).await {
                 Ok(are_logged) => return Some(are_logged),
                 Err(error) => {
                     tracing::debug!(error = %chain(&error), attempt, "cannot tell yet whether the commit succeeded");
@@ -42,7 +42,10 @@ pub(super) async fn find_commit(
         }
         None
     };
-    tokio::time::timeout(TIME_LIMIT, found).await.ok().flatten()
+    tokio::time::timeout(LOG_SEARCH_TIMEOUT, found)
+        .await
+        .ok()
+        .flatten()
 }
 
 /// Returns whether all entries are in the log. One is not enough: after a rollback, another
@@ -52,7 +55,7 @@ pub(super) async fn find_commit(
 /// these rows locked until the transaction has ended, and release them only after others can see
 /// what was committed. A killed server locks them again until it has decided. So a transaction that
 /// has locked one of the rows sees the outcome. SQLite has a single lock for the whole file.
-async fn are_logged(
+async fn are_all_logged(
     store: &Store,
     entries: &[LogEntry],
     key: StockKey,

@@ -14,31 +14,33 @@ use parking_lot::Mutex;
 use crate::timing::LEASE;
 
 /// The pause before a job with a taken key tries again.
-pub(super) const RETRY_DELAY: Duration = Duration::from_millis(50);
+pub(super) const TAKEN_KEY_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The longest time of one search. It needs a connection for reads, and slow reads may have all of
 /// them.
-pub(super) const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
+pub(super) const KEY_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long the search goes on after the last taken key. By then the server has ended a silent
 /// session.
-const SEARCH_TIME: Duration = LEASE.saturating_add(Duration::from_secs(1));
+const KEY_SEARCH_PERIOD: Duration = LEASE.saturating_add(Duration::from_secs(1));
 
 /// Remembers when a transaction has last met a key of another transaction.
 #[derive(Debug, Default)]
 pub(super) struct StuckKeys {
-    met_at: Mutex<Option<Instant>>,
+    last_conflict_at: Mutex<Option<Instant>>,
 }
 
 impl StuckKeys {
     /// Notes that an insert has timed out, or that a search has found a taken key.
-    pub(super) fn note(&self, now: Instant) {
-        *self.met_at.lock() = Some(now);
+    pub(super) fn record_conflict(&self, now: Instant) {
+        *self.last_conflict_at.lock() = Some(now);
     }
 
     /// Whether a transaction must search for its keys before it writes.
     pub(super) fn may_exist(&self, now: Instant) -> bool {
-        self.met_at.lock().is_some_and(|at| now < at + SEARCH_TIME)
+        self.last_conflict_at
+            .lock()
+            .is_some_and(|at| now < at + KEY_SEARCH_PERIOD)
     }
 }
 
@@ -51,7 +53,7 @@ mod tests {
         let keys = StuckKeys::default();
         let start = Instant::now();
         assert!(!keys.may_exist(start));
-        keys.note(start);
+        keys.record_conflict(start);
         assert!(keys.may_exist(start + LEASE));
         assert!(!keys.may_exist(start + 2 * LEASE));
     }

@@ -14,12 +14,12 @@ use crate::store::{LockWait, Store};
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// Rows with the versions that they had when they were found locked.
-pub(super) type Versions = HashMap<StockKey, u64>;
+pub(super) type RowVersions = HashMap<StockKey, u64>;
 
 /// Rows that stay locked, probably by a frozen process.
 #[derive(Debug, Default)]
 pub(super) struct StuckRows {
-    versions: Versions,
+    versions: RowVersions,
     retry_at: Option<Instant>,
 }
 
@@ -29,7 +29,7 @@ impl StuckRows {
     }
 
     /// Marks rows as stuck, after a transaction has timed out waiting for them.
-    pub(super) fn add(&mut self, rows: Versions) {
+    pub(super) fn add(&mut self, rows: RowVersions) {
         self.versions.extend(rows);
     }
 
@@ -39,7 +39,7 @@ impl StuckRows {
     }
 
     /// Returns whether a retry of the stuck rows is due. If so, schedules the next retry.
-    pub(super) fn take_retry(&mut self, now: Instant) -> bool {
+    pub(super) fn start_retry_if_due(&mut self, now: Instant) -> bool {
         let is_due = !self.versions.is_empty() && self.retry_at.is_none_or(|at| at <= now);
         if is_due {
             self.retry_at = Some(now + RETRY_DELAY);
@@ -49,10 +49,10 @@ impl StuckRows {
 
     /// Notes the result of a retry, and returns the rows that are still stuck. A locked row whose
     /// version has changed is only busy, because other transactions still commit to it.
-    pub(super) fn retried(
+    pub(super) fn finish_retry(
         &mut self,
         tried: &HashSet<StockKey>,
-        locked: &Versions,
+        locked: &RowVersions,
         now: Instant,
     ) -> Vec<StockKey> {
         // Count the delay from the end of this retry. Otherwise slow retries would run back to
@@ -101,7 +101,7 @@ impl RowWaiter {
 
     /// Returns the row that the task was able to lock, if the task has finished since the last
     /// call.
-    pub(super) fn freed_row(&mut self) -> Option<StockKey> {
+    pub(super) fn take_freed_row(&mut self) -> Option<StockKey> {
         self.task.try_join_next()?.ok()?
     }
 }
@@ -120,7 +120,7 @@ mod tests {
         let [free, busy, stopped, untried] = [1, 2, 3, 4].map(key);
         rows.add([free, busy, stopped, untried].map(|key| (key, 7)).into());
         let locked = [(busy, 8), (stopped, 7)].into();
-        let still = rows.retried(&[free, busy, stopped].into(), &locked, Instant::now());
+        let still = rows.finish_retry(&[free, busy, stopped].into(), &locked, Instant::now());
         assert_eq!(still, [stopped]);
         let are_stuck = [free, busy, stopped, untried].map(|key| rows.contains(key));
         assert_eq!(are_stuck, [false, false, true, true]);
@@ -130,12 +130,16 @@ mod tests {
     fn the_retry_delay_for_stuck_rows_counts_from_the_end_of_the_last_retry() {
         let mut rows = StuckRows::default();
         let start = Instant::now();
-        assert!(!rows.take_retry(start));
+        assert!(!rows.start_retry_if_due(start));
         rows.add([(key(1), 0)].into());
-        assert!(rows.take_retry(start));
-        assert!(!rows.take_retry(start + RETRY_DELAY / 2));
-        rows.retried(&HashSet::new(), &Versions::new(), start + 3 * RETRY_DELAY);
-        assert!(!rows.take_retry(start + 3 * RETRY_DELAY + RETRY_DELAY / 2));
-        assert!(rows.take_retry(start + 4 * RETRY_DELAY));
+        assert!(rows.start_retry_if_due(start));
+        assert!(!rows.start_retry_if_due(start + RETRY_DELAY / 2));
+        rows.finish_retry(
+            &HashSet::new(),
+            &RowVersions::new(),
+            start + 3 * RETRY_DELAY,
+        );
+        assert!(!rows.start_retry_if_due(start + 3 * RETRY_DELAY + RETRY_DELAY / 2));
+        assert!(rows.start_retry_if_due(start + 4 * RETRY_DELAY));
     }
 }

@@ -25,8 +25,8 @@ use self::steps as steps_in_use;
 use super::error::RepositoryError;
 use super::job::Job;
 use super::job_result::{JobError, JobResult};
-use super::lost_commit::find_commit;
-use super::stuck_keys::{SEARCH_TIMEOUT, StuckKeys};
+use super::lost_commit::check_if_committed;
+use super::stuck_keys::{KEY_SEARCH_TIMEOUT, StuckKeys};
 use super::waits::Wait;
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
@@ -41,8 +41,8 @@ pub(super) type Leases = HashMap<StockKey, Lease>;
 
 /// The result of a transaction for one job: a verdict, or a reason to queue the job again.
 #[derive(Debug)]
-pub(super) enum Outcome {
-    Decided(JobResult),
+pub(super) enum JobOutcome {
+    Finished(JobResult),
     /// Other transactions keep these rows locked. Each has the version from the last read.
     RowsLocked(Vec<(StockKey, u64)>),
     /// Another transaction has inserted a unique key that the job needs, and may not have ended
@@ -56,11 +56,11 @@ pub(super) enum Outcome {
     },
 }
 
-impl Outcome {
+impl JobOutcome {
     /// The verdict of a job that is not queued again.
-    pub(super) fn without_retry(self) -> JobResult {
+    pub(super) fn into_final_result(self) -> JobResult {
         match self {
-            Self::Decided(verdict) => verdict,
+            Self::Finished(result) => result,
             Self::RowsLocked(_) | Self::KeyTaken | Self::NeedsLease { .. } => {
                 Err(Cause::RowsLocked.into())
             }
@@ -70,13 +70,13 @@ impl Outcome {
 
 /// Runs transactions on a store.
 #[derive(Debug)]
-pub(super) struct Runner {
+pub(super) struct TransactionRunner {
     pub(super) store: Arc<Store>,
     pub(super) meters: Meters,
     stuck_keys: StuckKeys,
 }
 
-impl Runner {
+impl TransactionRunner {
     pub(super) fn new(store: Arc<Store>, meters: Meters) -> Self {
         Self {
             store,
@@ -91,10 +91,10 @@ impl Runner {
         jobs: impl IntoIterator<Item = &Job>,
         lock_wait: LockWait,
         leases: &Leases,
-    ) -> Vec<Outcome> {
+    ) -> Vec<JobOutcome> {
         let mut members: Vec<_> = jobs
             .into_iter()
-            .map(|job| Member { job, outcome: None })
+            .map(|job| BatchMember { job, outcome: None })
             .collect();
         let mut batches = vec![Batch {
             store: &self.store,
@@ -106,14 +106,14 @@ impl Runner {
             conflicts: 0,
         }];
         while let Some(mut batch) = batches.pop() {
-            match batch.attempt().await {
-                Ok(verdicts) => {
-                    for (member, verdict) in batch.members.into_iter().zip(verdicts) {
-                        member.outcome = Some(Outcome::Decided(verdict));
+            match batch.run_transaction().await {
+                Ok(results) => {
+                    for (member, result) in batch.members.into_iter().zip(results) {
+                        member.outcome = Some(JobOutcome::Finished(result));
                     }
                 }
                 Err(_) if batch.members.is_empty() => {}
-                Err(error) => batches.extend(batch.retry_after(&error).await),
+                Err(error) => batches.extend(batch.batches_to_retry(&error).await),
             }
         }
         let outcomes = members.into_iter().map(|member| member.outcome);
@@ -124,9 +124,9 @@ impl Runner {
 }
 
 /// A job of a batch.
-struct Member<'j> {
+struct BatchMember<'j> {
     job: &'j Job,
-    outcome: Option<Outcome>,
+    outcome: Option<JobOutcome>,
 }
 
 /// Jobs that share a transaction.
@@ -136,32 +136,36 @@ struct Batch<'a, 'j> {
     stuck_keys: &'a StuckKeys,
     lock_wait: LockWait,
     leases: &'a Leases,
-    members: Vec<&'a mut Member<'j>>,
+    members: Vec<&'a mut BatchMember<'j>>,
     /// How many transactions of this batch have ended in a conflict.
     conflicts: u32,
 }
 
 impl Batch<'_, '_> {
     /// Runs one transaction. Returns the verdicts of the jobs that are still in the batch.
-    async fn attempt(&mut self) -> Result<Vec<JobResult>, StoreError> {
-        self.wait_for(Wait::Connection);
+    async fn run_transaction(&mut self) -> Result<Vec<JobResult>, StoreError> {
+        self.record_wait(Wait::Connection);
         let mut transaction = steps_in_use::begin(self).await?;
-        let (verdicts, entries) = match self.write(&mut transaction).await {
-            Ok((verdicts, Some(entries))) => (verdicts, entries),
+        let (results, entries) = match self.lock_and_write(&mut transaction).await {
+            Ok((results, Some(entries))) => (results, entries),
             rejected_or_failed => {
                 transaction.rollback().await;
-                return rejected_or_failed.map(|(verdicts, _)| verdicts);
+                return rejected_or_failed.map(|(results, _)| results);
             }
         };
-        self.wait_for(Wait::Commit);
+        self.record_wait(Wait::Commit);
         match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
             // Return the plain error if the transaction has changed no stock, because then it does
             // not matter whether the COMMIT took effect.
             Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
             Err(StoreError::Unknown(error)) => {
-                let Some(was_committed) = find_commit(self.store, &entries, &error).await else {
-                    return Ok(self.jobs().map(|job| unknown(job, &error)).collect());
+                let Some(was_committed) = check_if_committed(self.store, &entries, &error).await
+                else {
+                    return Ok(self
+                        .jobs()
+                        .map(|job| outcome_unknown_error(job, &error))
+                        .collect());
                 };
                 self.meters.settled.increment(1);
                 if !was_committed {
@@ -173,27 +177,27 @@ impl Batch<'_, '_> {
         if !entries.is_empty() {
             self.meters.batches.record(self.members.len() as f64);
         }
-        self.wait_for(Wait::Database);
-        Ok(verdicts)
+        self.record_wait(Wait::Database);
+        Ok(results)
     }
 
     /// Locks the rows, applies the jobs, and writes the changes. Returns the verdicts, and the new
     /// log entries if a commit is needed.
-    async fn write(
+    async fn lock_and_write(
         &mut self,
         transaction: &mut Transaction,
     ) -> Result<(Vec<JobResult>, Option<Vec<Entry>>), StoreError> {
-        self.wait_for(Wait::Rows);
+        self.record_wait(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
-        self.wait_for(Wait::Database);
+        self.record_wait(Wait::Database);
         if self.stuck_keys.may_exist(Instant::now()) {
             Box::pin(self.remove_jobs_with_taken_keys(&locked)).await;
         }
         let any_row = locked.rows.first().copied();
-        let (verdicts, mut changeset) = self.decide(locked);
+        let (results, mut changeset) = self.apply_in_memory(locked);
         if changeset.rows.is_empty() {
-            if verdicts.iter().all(Result::is_err) {
-                return Ok((verdicts, None));
+            if results.iter().all(Result::is_err) {
+                return Ok((results, None));
             }
             // A job has succeeded without changing a row, for example a retry whose first attempt
             // is already in the log. Rewrite one row unchanged, so that this commit must wait for
@@ -206,11 +210,11 @@ impl Batch<'_, '_> {
         }
         let saved = steps_in_use::save(self, transaction, changeset).await;
         if saved.as_ref().is_err_and(StoreError::is_lock_timeout) {
-            self.stuck_keys.note(Instant::now());
+            self.stuck_keys.record_conflict(Instant::now());
         }
         let entries = saved?;
         steps_in_use::check_leases(self)?;
-        Ok((verdicts, Some(entries)))
+        Ok((results, Some(entries)))
     }
 
     /// Removes the jobs whose inserts would wait for another transaction. A removed job leaves its
@@ -221,20 +225,21 @@ impl Batch<'_, '_> {
     /// keys still keep the data correct.
     async fn remove_jobs_with_taken_keys(&mut self, locked: &Locked) {
         loop {
-            let (_, changeset) = self.decide(locked.clone());
-            let searching = timeout(SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
+            let (_, changeset) = self.apply_in_memory(locked.clone());
+            let searching = timeout(KEY_SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
             let Ok(Ok(taken)) = searching.await else {
                 return;
             };
-            if !self.remove(|job| taken.concern(&job.request).then_some(Outcome::KeyTaken)) {
+            if !self.remove_jobs(|job| taken.concern(&job.request).then_some(JobOutcome::KeyTaken))
+            {
                 return;
             }
-            self.stuck_keys.note(Instant::now());
+            self.stuck_keys.record_conflict(Instant::now());
         }
     }
 
     /// Applies the requests to the rows, in memory.
-    fn decide(&self, locked: Locked) -> (Vec<JobResult>, Changeset) {
+    fn apply_in_memory(&self, locked: Locked) -> (Vec<JobResult>, Changeset) {
         let mut work = UnitOfWork::default();
         for row in locked.rows {
             let lease = self.leases.get(&row.record.key);
@@ -249,17 +254,17 @@ impl Batch<'_, '_> {
         for row in locked.customer_rows {
             work.put_customer_row(row);
         }
-        work.put_logged(locked.logged);
-        let verdicts = self.jobs().map(|job| {
+        work.put_logged_entries(locked.logged);
+        let results = self.jobs().map(|job| {
             work.decide(&job.request)
-                .map_err(|rejected| JobError::rejected(rejected, work.records(&job.keys)))
+                .map_err(|rejected| JobError::rejected(rejected, work.current_records(&job.keys)))
         });
-        (verdicts.collect(), work.finish())
+        (results.collect(), work.finish())
     }
 
     /// Records what each job waits for from now on. The service logs these waits if a request is
     /// slow.
-    fn wait_for(&self, wait: Wait) {
+    fn record_wait(&self, wait: Wait) {
         self.jobs().for_each(|job| job.waits.begin(wait));
     }
 
@@ -269,7 +274,7 @@ impl Batch<'_, '_> {
 
     /// Returns the fence value that the first forwarded job expects. After the first round trip,
     /// all forwarded jobs that remain in the batch expect the same value.
-    fn fence(&self) -> Option<u64> {
+    fn forwarding_fence(&self) -> Option<u64> {
         self.jobs().find_map(|job| Some(job.forwarded?.fence))
     }
 
@@ -283,7 +288,7 @@ impl Batch<'_, '_> {
 
     /// Removes each job for which `outcome` returns a value, and stores that outcome. Returns
     /// whether any job was removed.
-    fn remove(&mut self, outcome: impl Fn(&Job) -> Option<Outcome>) -> bool {
+    fn remove_jobs(&mut self, outcome: impl Fn(&Job) -> Option<JobOutcome>) -> bool {
         let before = self.members.len();
         self.members.retain_mut(|member| {
             member.outcome = outcome(member.job);
@@ -293,7 +298,7 @@ impl Batch<'_, '_> {
     }
 }
 
-fn unknown(job: &Job, source: &StoreError) -> JobResult {
+fn outcome_unknown_error(job: &Job, source: &StoreError) -> JobResult {
     Err(JobError::Error(RepositoryError::OutcomeUnknown {
         request_id: job.request.request_id.clone(),
         source: source.clone(),

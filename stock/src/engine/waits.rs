@@ -13,10 +13,10 @@ use crate::domain::operation::StockKey;
 use crate::domain::request::Request;
 
 /// Shorter waits are left out of a summary.
-const NOTABLE: Duration = Duration::from_millis(50);
+const MIN_REPORTED_WAIT: Duration = Duration::from_millis(50);
 
 tokio::task_local! {
-    static CURRENT: Waits;
+    static CURRENT_WAITS: Waits;
 }
 
 /// What a request can wait for. The log has these names in lower case, and docs/monitoring.md
@@ -45,7 +45,7 @@ pub(crate) struct Timeline {
     /// The record whose row was stuck, or else the first record of the job.
     pub(crate) record: Option<StockKey>,
     totals: Vec<(Wait, Duration)>,
-    present: Wait,
+    current_wait: Wait,
     since: Instant,
 }
 
@@ -56,25 +56,25 @@ impl Waits {
             request: None,
             record: None,
             totals: Vec::new(),
-            present: Wait::Client,
+            current_wait: Wait::Client,
             since: now,
         }))))
     }
 
     /// Makes these waits the [current](Self::current) ones of a future.
     pub(crate) fn scope<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, future)
+        CURRENT_WAITS.scope(self, future)
     }
 
     pub(crate) fn current() -> Self {
-        CURRENT.try_with(Self::clone).unwrap_or_default()
+        CURRENT_WAITS.try_with(Self::clone).unwrap_or_default()
     }
 
     /// Ends the present wait, and begins another one.
     pub(crate) fn begin(&self, wait: Wait) {
         self.update(|timeline| {
-            if timeline.present != wait {
-                timeline.begin(wait, Instant::now());
+            if timeline.current_wait != wait {
+                timeline.switch_to(wait, Instant::now());
             }
         });
     }
@@ -90,7 +90,7 @@ impl Waits {
     /// Returns the waits up to now.
     pub(crate) fn timeline(&self, now: Instant) -> Option<Timeline> {
         let mut timeline = self.0.as_ref()?.lock().clone();
-        timeline.begin(timeline.present, now);
+        timeline.switch_to(timeline.current_wait, now);
         Some(timeline)
     }
 
@@ -105,7 +105,7 @@ impl Timeline {
     /// Lists the waits, the longest first: `rows 20.4 s, commit 0.6 s`.
     pub(crate) fn summary(&self) -> String {
         let mut totals = self.totals.clone();
-        totals.retain(|(_, total)| *total >= NOTABLE);
+        totals.retain(|(_, total)| *total >= MIN_REPORTED_WAIT);
         totals.sort_by_key(|(_, total)| Reverse(*total));
         let texts = totals
             .iter()
@@ -113,8 +113,8 @@ impl Timeline {
         Vec::from_iter(texts).join(", ").to_lowercase()
     }
 
-    fn begin(&mut self, next: Wait, now: Instant) {
-        let ended = std::mem::replace(&mut self.present, next);
+    fn switch_to(&mut self, next: Wait, now: Instant) {
+        let ended = std::mem::replace(&mut self.current_wait, next);
         let took = now.saturating_duration_since(self.since);
         self.since = now;
         match self.totals.iter_mut().find(|(wait, _)| *wait == ended) {
@@ -139,7 +139,7 @@ mod tests {
             (1_200, Wait::Commit),
             (1_300, Wait::Rows),
         ] {
-            waits.update(|timeline| timeline.begin(wait, at(millis)));
+            waits.update(|timeline| timeline.switch_to(wait, at(millis)));
         }
         let summary = waits.timeline(at(1_800)).unwrap().summary();
         assert_eq!(summary, "rows 1.0 s, lease 0.7 s, commit 0.1 s");

@@ -14,7 +14,7 @@ use redlock::Redlock;
 use super::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Engine, Job, JobResult, Queuing, Transactions};
+use crate::engine::{Engine, Job, JobResult, Queuing, TransactionMode};
 use crate::store::Store;
 
 /// Group commit under leases.
@@ -38,7 +38,7 @@ impl Redlocked {
 
     /// Without a lock manager, requests share transactions and take no leases.
     pub(crate) fn with_locks(store: Arc<Store>, locks: Option<(Redlock, Queuing)>) -> Self {
-        let engine = Engine::new(store, Transactions::Shared { locks });
+        let engine = Engine::new(store, TransactionMode::Shared { locks });
         Self { engine }
     }
 
@@ -46,7 +46,7 @@ impl Redlocked {
     /// and never applied. The default is 15 seconds.
     #[must_use]
     pub fn wait(mut self, wait: Duration) -> Self {
-        self.engine = self.engine.wait(wait);
+        self.engine = self.engine.with_queue_timeout(wait);
         self
     }
 

@@ -52,9 +52,9 @@ use redlock::Redlock;
 use tokio_util::task::TaskTracker;
 
 use self::batcher::Batcher;
-use self::redis::{NewOrder, ResidentRedis, Taken};
+use self::redis::{NewOrder, ResidentRedis, TakeResult};
 use self::request_ids::IdUse;
-use self::residence::Residences;
+use self::residence::ResidenceCache;
 use self::sync::SyncTask;
 use super::{BoxFuture, Redlocked, StockRepository, public_view};
 use crate::domain::operation::StockKey;
@@ -111,15 +111,15 @@ impl ResidentConfig {
 /// it is dropped; [`close`](Self::close) writes everything first.
 #[derive(Debug)]
 pub struct Resident {
-    writer: Redlocked,
+    db_repository: Redlocked,
     redis: Arc<ResidentRedis>,
     /// Says whether the log has a request.
-    log: Batcher<RequestId, bool>,
-    orders: Batcher<NewOrder, Taken>,
-    residences: Residences,
+    log_lookups: Batcher<RequestId, bool>,
+    order_batcher: Batcher<NewOrder, TakeResult>,
+    residences: ResidenceCache,
     sync: Arc<SyncTask>,
     tasks: TaskTracker,
-    patience: Duration,
+    retry_timeout: Duration,
 }
 
 impl Drop for Resident {
@@ -142,26 +142,26 @@ impl Resident {
         redlock: Redlock,
         config: ResidentConfig,
     ) -> Result<Self, RepositoryError> {
-        let redis = config.redis.map_err(redis::unavailable)?;
+        let redis = config.redis.map_err(redis::unavailable_error)?;
         let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
         redis.backlog().await?;
-        journal::carry_over(&redis, &store).await?;
-        let (searched, taking) = (store.clone(), redis.clone());
-        let log = Batcher::new(move |ids| request::are_logged(searched.clone(), ids));
-        let orders = Batcher::new(move |orders| taking.clone().take(orders));
-        let writer = Redlocked::new(store, redlock.clone());
-        let sync = SyncTask::new(redis.clone(), writer.clone(), redlock, config.lag);
+        journal::migrate_to_database(&redis, &store).await?;
+        let (batcher_store, batcher_redis) = (store.clone(), redis.clone());
+        let log_lookups = Batcher::new(move |ids| request::are_logged(batcher_store.clone(), ids));
+        let order_batcher = Batcher::new(move |orders| batcher_redis.clone().take_orders(orders));
+        let db_repository = Redlocked::new(store, redlock.clone());
+        let sync = SyncTask::new(redis.clone(), db_repository.clone(), redlock, config.lag);
         let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
         tasks.spawn(sync.clone().run());
         Ok(Self {
-            writer,
+            db_repository,
             redis,
-            log,
-            orders,
-            residences: Residences::new(),
+            log_lookups,
+            order_batcher,
+            residences: ResidenceCache::new(),
             sync,
             tasks,
-            patience: config.patience,
+            retry_timeout: config.patience,
         })
     }
 
@@ -175,7 +175,7 @@ impl Resident {
     ///
     /// Cancel-safe: the orders are written all the same.
     pub async fn settle(&self, within: Duration) -> Result<(), RepositoryError> {
-        self.sync.written(&[], within).await
+        self.sync.wait_until_written(&[], within).await
     }
 
     /// Writes every order, for `within` at most, and ends the sync task. Records stay resident.
@@ -193,7 +193,7 @@ impl Resident {
         self.sync.stop();
         self.tasks.close();
         self.tasks.wait().await;
-        self.writer.close().await;
+        self.db_repository.close().await;
         settled
     }
 
@@ -218,7 +218,7 @@ impl Resident {
     /// Waits until the database has the order with this id, if it waits in Redis.
     pub(crate) async fn write_back_request(&self, id: &RequestId) -> Result<(), RepositoryError> {
         match self.redis.id_use(id).await? {
-            IdUse::Waiting => self.settle(self.patience).await,
+            IdUse::Waiting => self.settle(self.retry_timeout).await,
             IdUse::Claimed | IdUse::Idle { .. } => Ok(()),
         }
     }
@@ -226,7 +226,7 @@ impl Resident {
 
 impl StockRepository for Resident {
     fn store(&self) -> &Arc<Store> {
-        self.writer.store()
+        self.db_repository.store()
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
@@ -245,13 +245,13 @@ impl StockRepository for Resident {
     /// The record with the units that Redis has promised. Its version is the one that was written
     /// last.
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
-        Box::pin(self.promised(key))
+        Box::pin(self.read_with_pending(key))
     }
 
     fn write_back<'a>(
         &'a self,
         keys: &'a [StockKey],
     ) -> BoxFuture<'a, Result<(), RepositoryError>> {
-        Box::pin(self.sync.written(keys, self.patience))
+        Box::pin(self.sync.wait_until_written(keys, self.retry_timeout))
     }
 }

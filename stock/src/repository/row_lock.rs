@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Engine, Job, JobResult, Transactions};
+use crate::engine::{Engine, Job, JobResult, TransactionMode};
 use crate::store::Store;
 
 /// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of
@@ -22,7 +22,7 @@ impl RowLock {
     /// A repository on this store.
     #[must_use]
     pub fn new(store: Arc<Store>) -> Self {
-        let engine = Engine::new(store, Transactions::OnePerJob);
+        let engine = Engine::new(store, TransactionMode::OnePerJob);
         Self { engine }
     }
 }

@@ -16,7 +16,7 @@ use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Store, StoreError};
 
 /// The most attempts for a request whose transaction keeps finding that it needs other rows.
-const ATTEMPTS: u32 = 8;
+const MAX_ATTEMPTS: u32 = 8;
 
 /// Runs a request for a whole order.
 pub(crate) async fn run_order<R: StockRepository + ?Sized>(
@@ -38,8 +38,8 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     };
     let mut job = job_with(&likely_rows(store, &request).await?);
     let mut needed = Vec::new();
-    for _ in 1..ATTEMPTS {
-        note_warehouses(store, &job.keys);
+    for _ in 1..MAX_ATTEMPTS {
+        remember_other_warehouses(store, &job.keys);
         match repository.run(job).await {
             Err(JobError::NeedsRows { keys, .. }) => needed.extend(keys),
             contended @ Err(JobError::Error(RepositoryError::LockContended { .. })) => {
@@ -50,10 +50,10 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
                 let holds = Box::pin(store.holds_for(&request))
                     .await
                     .unwrap_or_default();
-                note_warehouses(store, holds.iter().map(|row| &row.hold.key));
+                remember_other_warehouses(store, holds.iter().map(|row| &row.hold.key));
                 return contended;
             }
-            verdict => return verdict,
+            result => return result,
         }
         job = job_with(&needed);
     }
@@ -63,10 +63,14 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
 /// Returns the rows in which a request, such as a payment, probably moves units. Empty for a lock,
 /// whose lines name its rows.
 async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
-    let Some(order) = request.order.as_ref().filter(|_| request.follows_holds()) else {
+    let Some(order) = request
+        .order
+        .as_ref()
+        .filter(|_| request.derives_changes_from_holds())
+    else {
         return Ok(Vec::new());
     };
-    if let Some(keys) = guess_rows(store, order.kind.lines()) {
+    if let Some(keys) = rows_from_lines(store, order.kind.lines()) {
         return Ok(keys);
     }
     let holds = Box::pin(store.holds_for(request)).await?;
@@ -80,7 +84,7 @@ async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, 
 /// - A line names no warehouse, and the shop sells from other warehouses than the default one.
 /// - The lines name one variant in several warehouses. The order probably holds just one of these
 ///   records, and a change of one record needs its lease. A job with several rows would take none.
-fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
+fn rows_from_lines(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     let named = |line: &Portion| line.keys().chain([line.first_key()]).collect::<Vec<_>>();
     let keys: Vec<_> = lines.iter().flat_map(named).collect();
     let first = keys.first()?;
@@ -98,7 +102,7 @@ fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
 /// a retry.
 fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
     if order.kind == OrderKind::Cancel {
-        return order.records_to_end(holds);
+        return order.records_to_clear(holds);
     }
     if !order.kind.lines().is_empty() {
         return order.records_of_lines(holds);
@@ -108,7 +112,7 @@ fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
 }
 
 /// Notes if one of an order's records is outside the default warehouse.
-fn note_warehouses<'a>(store: &Store, keys: impl IntoIterator<Item = &'a StockKey>) {
+fn remember_other_warehouses<'a>(store: &Store, keys: impl IntoIterator<Item = &'a StockKey>) {
     if keys
         .into_iter()
         .any(|key| key.warehouse_id != Id::default())

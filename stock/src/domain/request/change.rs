@@ -88,7 +88,7 @@ impl Change {
     }
 
     /// Makes a lock in the first of these warehouses that has the units.
-    pub(crate) fn lock_in(
+    pub(crate) fn lock_in_first_of(
         variant_id: Id,
         warehouse_ids: &[Id],
         quantity: Quantity,
@@ -144,7 +144,7 @@ impl Change {
     }
 
     /// The records that the change may concern, in the order in which they are tried.
-    pub(crate) fn candidates(&self) -> impl Iterator<Item = StockKey> {
+    pub(crate) fn candidate_keys(&self) -> impl Iterator<Item = StockKey> {
         let warehouses = match &self.intent {
             Intent::FirstOf(warehouses) => warehouses,
             _ => std::slice::from_ref(&self.key.warehouse_id),
@@ -156,7 +156,7 @@ impl Change {
     }
 
     /// How many units must stay available.
-    pub(crate) fn kept(&self) -> u64 {
+    pub(crate) fn units_to_keep(&self) -> u64 {
         self.keep.map_or(0, Quantity::get)
     }
 
@@ -166,7 +166,7 @@ impl Change {
     }
 
     /// Whether the change moves nothing, and only puts a cancellation into the log.
-    pub(crate) fn is_mark(&self) -> bool {
+    pub(crate) fn is_empty_cancellation(&self) -> bool {
         self.intent == Intent::WholeOrder
             && self.operation == Operation::Unlock
             && self.quantity.get() == 0
@@ -174,13 +174,13 @@ impl Change {
 
     /// What the log keeps of the change beside its entry. `None` if the entry says everything.
     pub(crate) fn note(&self) -> Option<Note> {
-        let default_reason = || (self.intent == Intent::Remove).then(Reason::removed);
+        let default_reason = || (self.intent == Intent::Remove).then(Reason::default_for_removal);
         let note = Note {
             reason: self.reason.clone().or_else(default_reason),
             reference: self.reference.clone(),
-            asked: self.asked(),
+            asked: self.intent_for_log(),
         };
-        note.unless_empty()
+        note.non_empty()
     }
 
     /// Like [`note`](Self::note), in a request with this fingerprint.
@@ -194,8 +194,8 @@ impl Change {
     }
 
     /// NOTE: these texts must never change, because retries are compared with the stored ones.
-    fn asked(&self) -> Option<String> {
-        match (&self.intent, self.kept()) {
+    fn intent_for_log(&self) -> Option<String> {
+        match (&self.intent, self.units_to_keep()) {
             (Intent::Plain, 0) => None,
             (Intent::Plain, keep) => Some(format!("keep {keep}")),
             (Intent::Remove, _) => Some("remove".to_owned()),

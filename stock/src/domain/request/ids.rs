@@ -10,7 +10,7 @@ use super::invalid::{InvalidRequest, MAX_EXPIRES_IN, MAX_ID};
 
 /// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot
 /// block these requests.
-const EXPIRY: &str = "expire:";
+const EXPIRY_ID_PREFIX: &str = "expire:";
 
 /// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no
 /// spaces).
@@ -24,8 +24,8 @@ impl RequestId {
     ///
     /// [`InvalidRequest::Id`], also for ids that begin with `expire:`.
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
-        let id = checked("request id", text)?;
-        if text.starts_with(EXPIRY) {
+        let id = validate_id("request id", text)?;
+        if text.starts_with(EXPIRY_ID_PREFIX) {
             return Err(InvalidRequest::Id {
                 which: "request id",
                 reason: "starts with the reserved prefix `expire:`",
@@ -55,9 +55,9 @@ impl RequestId {
 
     /// The id of the request that unlocks this expired hold. All instances make the same id, and a
     /// different one after the hold has changed.
-    pub(crate) fn of_expiry(hold: u64, expires_at: SystemTime, size: impl fmt::Display) -> Self {
+    pub(crate) fn for_expiry(hold: u64, expires_at: SystemTime, size: impl fmt::Display) -> Self {
         let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self(format!("{EXPIRY}{hold}:{}:{size}", expires_at.as_micros()).into())
+        Self(format!("{EXPIRY_ID_PREFIX}{hold}:{}:{size}", expires_at.as_micros()).into())
     }
 
     /// The characters.
@@ -84,7 +84,7 @@ impl OrderId {
     ///
     /// [`InvalidRequest::Id`].
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
-        Ok(Self(checked("order id", text)?))
+        Ok(Self(validate_id("order id", text)?))
     }
 
     /// The name under which the revisions of this order's cart are stored. It has a space, so no
@@ -122,7 +122,7 @@ pub(crate) struct Customer(Arc<str>);
 
 impl Customer {
     pub(crate) fn new(text: &str) -> Result<Self, InvalidRequest> {
-        Ok(Self(checked("customer", text)?))
+        Ok(Self(validate_id("customer", text)?))
     }
 
     /// An id from the database.
@@ -136,7 +136,7 @@ impl Customer {
 }
 
 /// Allows only graphic ASCII. Then all databases compare ids alike, with any collation.
-fn checked(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> {
+fn validate_id(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> {
     let reason = match text.len() {
         0 => "is empty",
         1..=MAX_ID if text.bytes().all(|byte| byte.is_ascii_graphic()) => return Ok(text.into()),

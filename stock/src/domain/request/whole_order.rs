@@ -9,7 +9,7 @@ use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 
 /// How many bytes of a digest the log keeps.
-const FINGERPRINT: usize = 16;
+const FINGERPRINT_BYTES: usize = 16;
 
 /// The order of a request. Its holds are read when the rows are locked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -135,8 +135,8 @@ impl OrderKind {
 
 impl WholeOrder {
     /// The change of one hold by a move, an extension or a cancellation.
-    pub(crate) fn change(&self, key: StockKey, quantity: Quantity) -> Change {
-        self.complete(Change {
+    pub(crate) fn hold_change(&self, key: StockKey, quantity: Quantity) -> Change {
+        self.add_order_details(Change {
             expires_in: self.kind.expires_in(),
             intent: Intent::WholeOrder,
             ..Change::new(key, self.kind.operation(), quantity)
@@ -144,7 +144,7 @@ impl WholeOrder {
     }
 
     /// Adds the order, the reason and the reference to a change.
-    pub(crate) fn complete(&self, change: Change) -> Change {
+    pub(crate) fn add_order_details(&self, change: Change) -> Change {
         Change {
             order_id: Some(self.order_id.clone()),
             reason: self.note.reason.clone(),
@@ -161,7 +161,7 @@ impl WholeOrder {
         let reference = self.note.reference.as_ref().map(Reference::as_str);
         let asked = match &self.kind {
             OrderKind::Lock { customer } => {
-                let limits = changes.iter().map(|it| it.limit.map(Quantity::get));
+                let limits = changes.iter().map(|change| change.limit.map(Quantity::get));
                 json!([customer.as_ref()?.as_str(), Vec::from_iter(limits)])
             }
             OrderKind::Replace { customer } => {
@@ -173,36 +173,36 @@ impl WholeOrder {
                     first.reference.as_ref().map(Reference::as_str),
                     first.expires_in.map(ExpiresIn::get),
                     customer.as_ref().map(Customer::as_str),
-                    Vec::from_iter(changes.iter().map(digested_change)),
+                    Vec::from_iter(changes.iter().map(change_digest_input)),
                 ])
             }
             OrderKind::Move { lines, .. } if lines.is_empty() => return None,
             OrderKind::Move { lines, .. } | OrderKind::Return { lines } => {
                 let operation = self.kind.operation().name();
-                let lines = Vec::from_iter(lines.iter().map(digested_portion));
+                let lines = Vec::from_iter(lines.iter().map(portion_digest_input));
                 json!([order_id, operation, reason, reference, lines])
             }
             OrderKind::Extend { .. } => return None,
             OrderKind::Cancel => json!([order_id, "cancel", reason, reference]),
         };
         let digest = Sha256::digest(asked.to_string());
-        Some(hex::encode(&digest[..FINGERPRINT]))
+        Some(hex::encode(&digest[..FINGERPRINT_BYTES]))
     }
 }
 
 /// A line of a cart, as its fingerprint has it.
-fn digested_change(line: &Change) -> Value {
+fn change_digest_input(line: &Change) -> Value {
     json!([
         line.key.variant_id.get(),
-        Vec::from_iter(line.candidates().map(|key| key.warehouse_id.get())),
+        Vec::from_iter(line.candidate_keys().map(|key| key.warehouse_id.get())),
         line.quantity.get(),
-        line.kept(),
+        line.units_to_keep(),
         line.limit.map(Quantity::get),
     ])
 }
 
 /// A line of a move or a return, as its fingerprint has it.
-fn digested_portion(line: &Portion) -> Value {
+fn portion_digest_input(line: &Portion) -> Value {
     json!([
         line.variant_id.get(),
         Vec::from_iter(line.warehouse_ids.iter().map(|id| id.get())),

@@ -22,23 +22,25 @@ impl StockRow {
         fence: Option<u64>,
         name: (&RequestId, u32),
     ) -> Result<Changed, Refusal> {
-        let change = &*self.operation_for(change)?;
-        let kept = || Refusal::Kept {
+        let change = &*self.resolve_removal(change)?;
+        let keep_error = || Refusal::Kept {
             available: self.record.levels.available(),
             quantity: change.quantity.get(),
-            keep: change.kept(),
+            keep: change.units_to_keep(),
         };
-        let (after, held, hold) = match hold::apply(self, hold, change) {
+        let (after, held, hold) = match hold::apply_change(self, hold, change) {
             // The request has set `keep`, a number of units that must stay available after it.
             // Report the shortage with that number, because a plain "insufficient stock" would
             // suggest that the caller can have all available units.
-            Err(Refusal::Levels(LevelsError::InsufficientStock { .. })) if change.kept() > 0 => {
-                return Err(kept());
+            Err(Refusal::Levels(LevelsError::InsufficientStock { .. }))
+                if change.units_to_keep() > 0 =>
+            {
+                return Err(keep_error());
             }
             applied => applied?,
         };
-        if after.available() < change.kept() {
-            return Err(kept());
+        if after.available() < change.units_to_keep() {
+            return Err(keep_error());
         }
         let record = StockRecord {
             levels: after,
@@ -69,7 +71,7 @@ impl StockRow {
     }
 
     /// Turns a removal into the reset that the log gets. Other changes stay as they are.
-    fn operation_for<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
+    fn resolve_removal<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
         if change.intent != Intent::Remove {
             return Ok(Cow::Borrowed(change));
         }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use super::changed::Changed;
 use super::rejection::Rejection;
-use super::state::{HoldKey, HoldSlot, State};
+use super::state::{HoldKey, State, TrackedHold};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::Refusal;
 use crate::domain::hold_row::HoldRow;
@@ -29,12 +29,12 @@ pub(super) struct Edits {
     rows: BTreeMap<StockKey, StockRow>,
     holds: BTreeMap<HoldKey, HoldRow>,
     pub(super) customer_rows: Vec<CustomerRow>,
-    pub(super) applied: Vec<Applied>,
+    pub(super) applied: Vec<AppliedChange>,
 }
 
 /// A change that was applied.
 #[derive(Debug)]
-pub(super) struct Applied {
+pub(super) struct AppliedChange {
     /// The index of the change or the line that has caused it.
     pub(super) line: usize,
     pub(super) entry: Entry,
@@ -57,13 +57,13 @@ impl<'a> Draft<'a> {
     pub(super) fn apply(&mut self, line: usize, change: &Change) -> Result<StockKey, Rejection> {
         let Changed { row, hold, entry } = match change.intent {
             Intent::FirstOf(_) => self.lock_in_first_warehouse(change)?,
-            _ => self.change(change)?,
+            _ => self.compute_change(change)?,
         };
         let record = row.record;
         if let Some(hold) = hold {
             let before = self.holds_of_variant(&hold.order_id, record.key.variant_id);
-            let mut after = HoldRow::after(&before, hold, record.product_id, change);
-            after.is_placed |= self.may_place_order();
+            let mut after = HoldRow::after_change(&before, hold, record.product_id, change);
+            after.is_placed |= self.may_be_whole_order_lock();
             self.put_hold(after);
         }
         self.edits.rows.insert(record.key, row);
@@ -71,7 +71,7 @@ impl<'a> Draft<'a> {
             note: change.note_in(self.fingerprint.as_deref()),
             ..entry.into()
         };
-        self.edits.applied.push(Applied {
+        self.edits.applied.push(AppliedChange {
             line,
             entry,
             record,
@@ -81,17 +81,17 @@ impl<'a> Draft<'a> {
 
     /// Whether the request may be the lock of a whole order. The stream of resident records carries
     /// that as a basket.
-    fn may_place_order(&self) -> bool {
+    fn may_be_whole_order_lock(&self) -> bool {
         let request = self.request;
         let is_streamed = matches!(request.resident_access, ResidentAccess::InEpochs(_));
         is_streamed || request.order_kind().is_some_and(OrderKind::has_changes)
     }
 
-    fn change(&self, change: &Change) -> Result<Changed, Rejection> {
+    fn compute_change(&self, change: &Change) -> Result<Changed, Rejection> {
         let key = change.key;
-        let slot = self.state.rows.get(&key);
-        let slot = slot.ok_or(Rejection::NotFound { key })?;
-        let row = self.edits.rows.get(&key).unwrap_or(&slot.now);
+        let tracked = self.state.rows.get(&key);
+        let tracked = tracked.ok_or(Rejection::NotFound { key })?;
+        let row = self.edits.rows.get(&key).unwrap_or(&tracked.current);
         if row
             .resident_epoch
             .is_some_and(|epoch| !self.request.resident_access.allows(epoch))
@@ -101,7 +101,7 @@ impl<'a> Draft<'a> {
         let hold = change.hold_of().and_then(|order| self.hold(order, key));
         let position = u32::try_from(self.edits.applied.len()).unwrap_or(u32::MAX);
         let name = (&self.request.request_id, position);
-        row.change(change, hold.map(|row| &row.hold), slot.fence, name)
+        row.change(change, hold.map(|row| &row.hold), tracked.fence, name)
             .map_err(|reason| Rejection::refused(key, reason))
     }
 
@@ -109,7 +109,7 @@ impl<'a> Draft<'a> {
     fn lock_in_first_warehouse(&self, change: &Change) -> Result<Changed, Rejection> {
         let mut first = None;
         let mut most = 0;
-        for key in change.candidates() {
+        for key in change.candidate_keys() {
             let Some(available) = self.available(key) else {
                 continue;
             };
@@ -117,11 +117,11 @@ impl<'a> Draft<'a> {
                 key,
                 ..change.clone()
             };
-            match self.change(&here) {
+            match self.compute_change(&here) {
                 Err(Rejection::Refused { .. }) => {}
                 decided => return decided,
             }
-            most = most.max(available.saturating_sub(change.kept()));
+            most = most.max(available.saturating_sub(change.units_to_keep()));
             first = first.or(Some(key));
         }
         let quantity = change.quantity.get();
@@ -133,8 +133,8 @@ impl<'a> Draft<'a> {
 
     /// `None` if there is no such record.
     pub(super) fn available(&self, key: StockKey) -> Option<u64> {
-        let slot = self.state.rows.get(&key)?;
-        let row = self.edits.rows.get(&key).unwrap_or(&slot.now);
+        let tracked = self.state.rows.get(&key)?;
+        let row = self.edits.rows.get(&key).unwrap_or(&tracked.current);
         Some(row.record.available())
     }
 
@@ -146,15 +146,19 @@ impl<'a> Draft<'a> {
 
     /// The holds of an order, sorted by record.
     pub(super) fn holds_of(&self, order_id: &OrderId) -> Vec<&HoldRow> {
-        self.holds_between(order_id, &(Id::default()..=Id::MAX))
+        self.holds_in_variant_range(order_id, &(Id::default()..=Id::MAX))
     }
 
     /// The holds of an order in all warehouses of a variant, the lowest warehouse first.
     pub(super) fn holds_of_variant(&self, order_id: &OrderId, variant_id: Id) -> Vec<&HoldRow> {
-        self.holds_between(order_id, &(variant_id..=variant_id))
+        self.holds_in_variant_range(order_id, &(variant_id..=variant_id))
     }
 
-    fn holds_between(&self, order_id: &OrderId, variants: &RangeInclusive<Id>) -> Vec<&HoldRow> {
+    fn holds_in_variant_range(
+        &self,
+        order_id: &OrderId,
+        variants: &RangeInclusive<Id>,
+    ) -> Vec<&HoldRow> {
         let bound = |variant_id, warehouse_id| {
             let key = StockKey {
                 variant_id,
@@ -165,7 +169,7 @@ impl<'a> Draft<'a> {
         let all = bound(*variants.start(), Id::default())..=bound(*variants.end(), Id::MAX);
         let stored = self.state.holds.range(all.clone());
         let unchanged = stored.filter(|(key, _)| !self.edits.holds.contains_key(key));
-        let mut holds: Vec<_> = unchanged.map(|(_, slot)| &slot.row).collect();
+        let mut holds: Vec<_> = unchanged.map(|(_, tracked)| &tracked.row).collect();
         holds.extend(self.edits.holds.range(all).map(|(_, row)| row));
         holds.sort_by_key(|row| row.hold.key);
         holds
@@ -180,12 +184,15 @@ impl<'a> Draft<'a> {
 
 impl Edits {
     /// Makes the changes part of the state, and returns them.
-    pub(super) fn merge_into(self, state: &mut State) -> Vec<Applied> {
+    pub(super) fn merge_into(self, state: &mut State) -> Vec<AppliedChange> {
         for (key, row) in self.rows {
-            state.rows.entry(key).and_modify(|slot| slot.now = row);
+            state
+                .rows
+                .entry(key)
+                .and_modify(|tracked| tracked.current = row);
         }
         for row in self.holds.into_values() {
-            state.put_hold(HoldSlot {
+            state.put_hold(TrackedHold {
                 row,
                 has_changed: true,
             });

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::draft::{Applied, Draft};
+use super::draft::{AppliedChange, Draft};
 use super::rejection::{Rejected, Rejection};
 use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold::Refusal;
@@ -10,13 +10,16 @@ use crate::domain::operation::{Id, Operation};
 use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
 
 /// The limit of each product.
-type Limits = BTreeMap<Id, u64>;
+type LimitsByProduct = BTreeMap<Id, u64>;
 
 impl Draft<'_> {
     /// The customer of the order: the stored one, or else the one that the request names. That must
     /// be the first lock of the order, or a replacement while nothing is paid. Must be called
     /// before any change is applied.
-    pub(super) fn customer_of(&self, order: &WholeOrder) -> Result<Option<Customer>, Rejection> {
+    pub(super) fn resolve_customer(
+        &self,
+        order: &WholeOrder,
+    ) -> Result<Option<Customer>, Rejection> {
         let rows = self.state.customer_rows(&order.order_id);
         let stored = rows.first().map(|row| &row.customer);
         let Some(named) = order.kind.customer() else {
@@ -47,20 +50,20 @@ impl Draft<'_> {
         customer: &Customer,
     ) -> Result<(), Rejected> {
         let stored = self.state.customer_rows(order_id);
-        let limits = self.limits(&stored);
+        let limits = self.applicable_limits(&stored);
         let mut checks = Vec::new();
         if !limits.is_empty() {
-            let mut purchases = self.state.purchases(customer);
-            purchases.orders.insert(order_id.clone());
-            self.check_units(&purchases.orders, &limits)?;
-            for (turn, (product_id, limit)) in (purchases.turn + 1..).zip(limits) {
+            let mut customer_orders = self.state.orders_of(customer);
+            customer_orders.orders.insert(order_id.clone());
+            self.check_units_within_limits(&customer_orders.orders, &limits)?;
+            for (turn, (product_id, limit)) in (customer_orders.turn + 1..).zip(limits) {
                 checks.push(Some(Check {
                     turn,
                     product_id,
                     limit,
                 }));
             }
-        } else if stored.is_empty() || self.locks().next().is_some() {
+        } else if stored.is_empty() || self.applied_locks().next().is_some() {
             // The order has no purchase limit to check, but add a row that links it to the customer
             // anyway. A concurrent request may be setting the order's first limit, and inserts its
             // row at the same position. One of the two transactions then fails on the duplicate key
@@ -81,9 +84,9 @@ impl Draft<'_> {
 
     /// The limits of the locked products: the smallest one that a line names, or else the one that
     /// the order keeps.
-    fn limits(&self, stored: &[&CustomerRow]) -> Limits {
-        let mut limits = Limits::new();
-        for lock in self.locks() {
+    fn applicable_limits(&self, stored: &[&CustomerRow]) -> LimitsByProduct {
+        let mut limits = LimitsByProduct::new();
+        for lock in self.applied_locks() {
             let change = self.request.changes.get(lock.line);
             if let Some(named) = change.and_then(|change| change.limit) {
                 let limit = limits.entry(lock.record.product_id).or_insert(u64::MAX);
@@ -91,8 +94,10 @@ impl Draft<'_> {
             }
         }
         let checks = stored.iter().filter_map(|row| row.check);
-        let kept: Limits = checks.map(|it| (it.product_id, it.limit)).collect();
-        for product_id in self.locks().map(|lock| lock.record.product_id) {
+        let kept: LimitsByProduct = checks
+            .map(|check| (check.product_id, check.limit))
+            .collect();
+        for product_id in self.applied_locks().map(|lock| lock.record.product_id) {
             if let Some(kept) = kept.get(&product_id) {
                 limits.entry(product_id).or_insert(*kept);
             }
@@ -101,17 +106,21 @@ impl Draft<'_> {
     }
 
     /// Blames the first line that takes the units of these orders past a limit.
-    fn check_units(&self, orders: &BTreeSet<OrderId>, limits: &Limits) -> Result<(), Rejected> {
+    fn check_units_within_limits(
+        &self,
+        orders: &BTreeSet<OrderId>,
+        limits: &LimitsByProduct,
+    ) -> Result<(), Rejected> {
         let mut bought = BTreeMap::<Id, u64>::new();
         for row in orders.iter().flat_map(|order_id| self.holds_of(order_id)) {
             let units = bought.entry(row.product_id).or_default();
-            *units = units.saturating_add(row.bought());
+            *units = units.saturating_add(row.units_toward_limit());
         }
         // `bought` already includes all lines of this request. Walk backwards and subtract the
         // units of each line, which gives the total up to each line. The last rejection found then
         // belongs to the first line that exceeds a limit.
         let mut rejection = None;
-        for lock in self.locks().rev() {
+        for lock in self.applied_locks().rev() {
             let product_id = lock.record.product_id;
             let units = bought.entry(product_id).or_default();
             if let Some(&limit) = limits.get(&product_id)
@@ -133,7 +142,7 @@ impl Draft<'_> {
 
     /// The changes that have locked units. In a replacement each line counts, even if the order had
     /// its units already.
-    fn locks(&self) -> impl DoubleEndedIterator<Item = &Applied> {
+    fn applied_locks(&self) -> impl DoubleEndedIterator<Item = &AppliedChange> {
         self.edits.applied.iter().filter(|applied| {
             if let Some(OrderKind::Replace { .. }) = self.request.order_kind() {
                 return applied.line < self.request.changes.len();

@@ -12,7 +12,7 @@ use crate::domain::request::{Change, OrderKind, Portion, WholeOrder};
 
 /// A line of a request.
 #[derive(Clone, Copy)]
-struct Line<'a> {
+struct RequestLine<'a> {
     order: &'a WholeOrder,
     index: usize,
     portion: &'a Portion,
@@ -37,7 +37,7 @@ impl WholeOrder {
                 .kind
                 .lines()
                 .iter()
-                .filter(|it| lost.contains(&it.variant_id));
+                .filter(|line| lost.contains(&line.variant_id));
             keys.extend(late.flat_map(Portion::keys));
         }
         keys
@@ -60,36 +60,36 @@ impl Draft<'_> {
     /// NOTE: the draft must have no edits yet.
     pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
         let needed = order.records_of_lines(&self.holds_of(&order.order_id));
-        order.require_locked(&self.request.keys(), needed.into_iter())?;
-        let line = |(index, portion)| Line {
+        order.require_rows_locked(&self.request.keys(), needed.into_iter())?;
+        let line = |(index, portion)| RequestLine {
             order,
             index,
             portion,
         };
         let mut lines: Vec<_> = order.kind.lines().iter().enumerate().map(line).collect();
-        match self.move_each(&lines) {
-            Err(rejected) if follows_wider_line(&rejected, &lines) => {
+        match self.move_lines_in_order(&lines) {
+            Err(rejected) if follows_line_with_more_warehouses(&rejected, &lines) => {
                 self.edits = Edits::default();
-                lines.sort_by_key(|line| line.width());
-                self.move_each(&lines)
+                lines.sort_by_key(|line| line.warehouse_count());
+                self.move_lines_in_order(&lines)
             }
             moved => moved,
         }
     }
 
-    fn move_each(&mut self, lines: &[Line<'_>]) -> Result<(), Rejected> {
+    fn move_lines_in_order(&mut self, lines: &[RequestLine<'_>]) -> Result<(), Rejected> {
         for &line in lines {
             self.move_line(line).map_err(|error| error.at(line.index))?;
         }
         Ok(())
     }
 
-    fn move_line(&mut self, line: Line<'_>) -> Result<(), Rejection> {
+    fn move_line(&mut self, line: RequestLine<'_>) -> Result<(), Rejection> {
         let holds = self.holds_of_variant(&line.order.order_id, line.portion.variant_id);
         let mut missing = line.portion.quantity.get();
         let mut moves = Vec::new();
-        for row in line.sources(&holds) {
-            let units = missing.min(line.movable(row));
+        for row in line.source_holds(&holds) {
+            let units = missing.min(line.movable_units(row));
             moves.extend((units > 0).then_some((row.hold.key, units)));
             missing -= units;
         }
@@ -99,7 +99,7 @@ impl Draft<'_> {
             && holds.iter().all(|row| row.totals.is_some())
             && missing <= lost.iter().map(|(_, units)| units).sum();
         if missing > 0 && !may_be_late {
-            return Err(line.shortage(&holds));
+            return Err(line.shortage_error(&holds));
         }
         for (key, units) in moves {
             self.move_units(line, key, units)?;
@@ -110,9 +110,14 @@ impl Draft<'_> {
         Ok(())
     }
 
-    fn move_units(&mut self, line: Line<'_>, key: StockKey, units: u64) -> Result<(), Rejection> {
-        let change = Change::new(key, line.order.kind.operation(), line.quantity(units)?);
-        self.apply(line.index, &line.order.complete(change))?;
+    fn move_units(
+        &mut self,
+        line: RequestLine<'_>,
+        key: StockKey,
+        units: u64,
+    ) -> Result<(), Rejection> {
+        let change = Change::new(key, line.order.kind.operation(), line.to_quantity(units)?);
+        self.apply(line.index, &line.order.add_order_details(change))?;
         // If the customer returns goods, add them to the order's total of returned units here. The
         // call above applies a return as a plain `add` to the stock, which does not update the
         // order.
@@ -130,14 +135,15 @@ impl Draft<'_> {
     /// variant.
     fn pay_late(
         &mut self,
-        line: Line<'_>,
+        line: RequestLine<'_>,
         mut missing: u64,
         mut lost: Vec<(StockKey, u64)>,
     ) -> Result<(), Rejection> {
         let portion = line.portion;
         if !portion.warehouse_ids.is_empty() {
-            let quantity = line.quantity(missing)?;
-            let lock = Change::lock_in(portion.variant_id, &portion.warehouse_ids, quantity);
+            let quantity = line.to_quantity(missing)?;
+            let lock =
+                Change::lock_in_first_of(portion.variant_id, &portion.warehouse_ids, quantity);
             let key = portion.first_key();
             lost.retain(|(key, _)| portion.warehouse_ids.contains(&key.warehouse_id));
             let is_spread = lost.len() > 1 && missing <= lost.iter().map(|(_, units)| units).sum();
@@ -159,7 +165,7 @@ impl Draft<'_> {
         for (key, units) in lost {
             let units = units.min(missing);
             if units > 0 {
-                let lock = Change::new(key, Operation::Lock, line.quantity(units)?);
+                let lock = Change::new(key, Operation::Lock, line.to_quantity(units)?);
                 self.lock_and_pay(line, lock)?;
                 missing -= units;
             }
@@ -168,18 +174,18 @@ impl Draft<'_> {
         Ok(())
     }
 
-    fn lock_and_pay(&mut self, line: Line<'_>, mut lock: Change) -> Result<(), Rejection> {
+    fn lock_and_pay(&mut self, line: RequestLine<'_>, mut lock: Change) -> Result<(), Rejection> {
         let units = lock.quantity.get();
         lock.keep = line.portion.keep;
-        let key = self.apply(line.index, &line.order.complete(lock))?;
+        let key = self.apply(line.index, &line.order.add_order_details(lock))?;
         self.move_units(line, key, units)
     }
 }
 
-impl Line<'_> {
+impl RequestLine<'_> {
     /// The number of warehouses that the line may take from. A line that names none may take from
     /// all.
-    fn width(self) -> usize {
+    fn warehouse_count(self) -> usize {
         match self.portion.warehouse_ids.len() {
             0 => usize::MAX,
             count => count,
@@ -187,7 +193,7 @@ impl Line<'_> {
     }
 
     /// The holds in the warehouses of the line, in their order.
-    fn named<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
+    fn holds_in_named_warehouses<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
         let warehouses = &self.portion.warehouse_ids;
         let rank = |row: &HoldRow| {
             warehouses
@@ -202,10 +208,10 @@ impl Line<'_> {
 
     /// The holds that the line takes from, in their order. Among several warehouses it chooses as
     /// its lock has done, so that it leaves the units of other lines alone.
-    fn sources<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
-        let mut named = self.named(holds);
+    fn source_holds<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
+        let mut named = self.holds_in_named_warehouses(holds);
         if self.portion.warehouse_ids.len() > 1 {
-            named.sort_by_key(|row| self.movable(row) < self.portion.quantity.get());
+            named.sort_by_key(|row| self.movable_units(row) < self.portion.quantity.get());
         }
         named
     }
@@ -215,24 +221,24 @@ impl Line<'_> {
     }
 
     /// The units of a hold that the line can move.
-    fn movable(self, row: &HoldRow) -> u64 {
+    fn movable_units(self, row: &HoldRow) -> u64 {
         if self.is_return() {
-            return row.returnable();
+            return row.returnable_units();
         }
-        row.hold.held.source(self.order.kind.operation()).0
+        row.hold.held.source_level(self.order.kind.operation()).0
     }
 
-    fn quantity(self, units: u64) -> Result<Quantity, Rejection> {
+    fn to_quantity(self, units: u64) -> Result<Quantity, Rejection> {
         let key = self.portion.first_key();
         Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
     }
 
     /// Why the holds of the variant cannot give the units.
-    fn shortage(self, holds: &[&HoldRow]) -> Rejection {
+    fn shortage_error(self, holds: &[&HoldRow]) -> Rejection {
         let order_id = self.order.order_id.clone();
         let operation = self.order.kind.operation();
         let quantity = self.portion.quantity.get();
-        let named = self.named(holds);
+        let named = self.holds_in_named_warehouses(holds);
         let is_unknown = |holds: &[&HoldRow]| holds.iter().any(|row| row.totals.is_none());
         let has_lapsed = named.iter().any(|row| row.hold.lapsed);
         let is_unpaid = named.iter().all(|row| row.hold.state == HoldState::Expired);
@@ -242,7 +248,7 @@ impl Line<'_> {
             _ if self.is_return() && is_unknown(&named) => Refusal::ShippedUnknown { order_id },
             _ if self.is_return() => Refusal::ReturnExceeded {
                 order_id,
-                returnable: named.iter().map(|row| row.returnable()).sum(),
+                returnable: named.iter().map(|row| row.returnable_units()).sum(),
                 quantity,
             },
             Operation::Unlock if has_lapsed => Refusal::HoldExpired { order_id },
@@ -264,12 +270,13 @@ impl Line<'_> {
 
 /// Whether the rejected line lacks units, and an earlier line of its variant has more warehouses to
 /// take from.
-fn follows_wider_line(rejected: &Rejected, lines: &[Line<'_>]) -> bool {
+fn follows_line_with_more_warehouses(rejected: &Rejected, lines: &[RequestLine<'_>]) -> bool {
     let (Rejection::Refused { .. }, Some(index)) = (&rejected.rejection, rejected.line) else {
         return false;
     };
     let line = lines[index];
     lines[..index].iter().any(|earlier| {
-        earlier.portion.variant_id == line.portion.variant_id && earlier.width() > line.width()
+        earlier.portion.variant_id == line.portion.variant_id
+            && earlier.warehouse_count() > line.warehouse_count()
     })
 }

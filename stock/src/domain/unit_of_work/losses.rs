@@ -10,10 +10,10 @@ use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 impl Draft<'_> {
     /// Completes the lock of a whole order. Its holds that have expired so far stop counting
     /// against its payment.
-    pub(super) fn renew_order(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
+    pub(super) fn finish_order_lock(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let holds = self.holds_of(&order.order_id);
         let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
-        order.check_size(open.count())?;
+        order.check_record_count(open.count())?;
         let has_replaced = |row: &HoldRow| row.totals.is_some_and(|totals| totals.replaced > 0);
         let is_locked_here = |row: &HoldRow| {
             let mut applied = self.edits.applied.iter();
@@ -23,17 +23,17 @@ impl Draft<'_> {
         for holds in holds.chunk_by(is_same_variant) {
             let replaces = holds
                 .iter()
-                .any(|it| has_replaced(it) && is_locked_here(it));
+                .any(|row| has_replaced(row) && is_locked_here(row));
             for (row, lost) in holds.iter().zip(lost_units(holds)) {
                 if replaces && row.has_losses() {
-                    rows.push(settled(row, lost));
+                    rows.push(with_settled_losses(row, lost));
                 } else if row.hold.lapsed {
                     rows.push((*row).clone());
                 }
             }
         }
         if !rows.is_empty() {
-            order.require_locked(&self.request.keys(), rows.iter().map(|row| row.hold.key))?;
+            order.require_rows_locked(&self.request.keys(), rows.iter().map(|row| row.hold.key))?;
         }
         for mut row in rows {
             row.hold.lapsed = false;
@@ -55,8 +55,8 @@ impl Draft<'_> {
                     .state
                     .holds
                     .get(&(order.order_id.clone(), row.hold.key));
-                let mut row = settled(row, lost);
-                row.hold.lapsed = lost > 0 && before.is_some_and(|slot| slot.row.hold.lapsed);
+                let mut row = with_settled_losses(row, lost);
+                row.hold.lapsed = lost > 0 && before.is_some_and(|tracked| tracked.row.hold.lapsed);
                 rows.push(row);
             }
         }
@@ -66,7 +66,7 @@ impl Draft<'_> {
     }
 
     /// What the order has lost, sorted by record. Must be called before
-    /// [`renew_order`](Self::renew_order).
+    /// [`finish_order_lock`](Self::finish_order_lock).
     pub(super) fn lost_lines(&self, order: &WholeOrder) -> Vec<LostLine> {
         let mut lines = Vec::new();
         for holds in self.holds_of(&order.order_id).chunk_by(is_same_variant) {
@@ -92,7 +92,7 @@ fn is_same_variant(a: &&HoldRow, b: &&HoldRow) -> bool {
 }
 
 /// The row after the replaced units of its variant were set off against the lost ones.
-fn settled(row: &HoldRow, lost: u64) -> HoldRow {
+fn with_settled_losses(row: &HoldRow, lost: u64) -> HoldRow {
     let mut row = row.clone();
     if let Some(totals) = &mut row.totals {
         totals.lost = lost;

@@ -18,11 +18,11 @@ use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, Intent, MAX_CHANGES, OrderKind, WholeOrder};
 
 /// Locked units of the order, by record, that no line of the new cart has taken.
-type Spare = BTreeMap<StockKey, u64>;
+type SpareUnits = BTreeMap<StockKey, u64>;
 
 impl WholeOrder {
     /// The records whose holds a replacement or a cancellation has to write.
-    pub(crate) fn records_to_end(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
+    pub(crate) fn records_to_clear(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
         let is_cancellation = self.kind == OrderKind::Cancel;
         let is_affected = |row: &&&HoldRow| {
             let held = row.hold.held;
@@ -46,16 +46,19 @@ impl Draft<'_> {
         self.give_up_expired_units(order)?;
         let holds = self.holds_of(&order.order_id);
         let mut spare =
-            Spare::from_iter(holds.iter().map(|row| (row.hold.key, row.hold.held.locked)));
-        let claims = claim(lines, &mut spare);
-        let last_lines: BTreeMap<Id, usize> =
-            lines.iter().map(|it| it.key.variant_id).zip(0..).collect();
+            SpareUnits::from_iter(holds.iter().map(|row| (row.hold.key, row.hold.held.locked)));
+        let claims = assign_spare_units(lines, &mut spare);
+        let last_lines: BTreeMap<Id, usize> = lines
+            .iter()
+            .map(|line| line.key.variant_id)
+            .zip(0..)
+            .collect();
 
         for (index, (line, (claimed_key, claimed))) in lines.iter().zip(claims).enumerate() {
             *spare.entry(claimed_key).or_default() += claimed;
             let is_last = last_lines[&line.key.variant_id] == index;
             let placed = self
-                .difference(line, &mut spare, is_last)
+                .change_for_line(line, &mut spare, is_last)
                 .and_then(|change| self.apply(index, &change));
             let key = placed.map_err(|rejection| rejection.at(index))?;
             if let Some(mut row) = self.hold(&order.order_id, key).cloned() {
@@ -65,12 +68,15 @@ impl Draft<'_> {
         }
         if let Some(line) = lines.first() {
             for (key, units) in spare.into_iter().filter(|(_, units)| *units > 0) {
-                self.apply(lines.len(), &part_of(line, key, Operation::Unlock, units)?)?;
+                self.apply(
+                    lines.len(),
+                    &change_from_line(line, key, Operation::Unlock, units)?,
+                )?;
             }
         }
 
         let holds = self.holds_of(&order.order_id);
-        order.check_size(
+        order.check_record_count(
             holds
                 .iter()
                 .filter(|row| row.hold.state == HoldState::Open)
@@ -88,36 +94,36 @@ impl Draft<'_> {
     /// needs beyond those.
     ///
     /// The last line of a variant also unlocks the units that are left over in its record.
-    fn difference(
+    fn change_for_line(
         &self,
         line: &Change,
-        spare: &mut Spare,
+        spare: &mut SpareUnits,
         is_last: bool,
     ) -> Result<Change, Rejection> {
         let quantity = line.quantity.get();
-        let key = self.record_for(line, spare)?;
+        let key = self.choose_record(line, spare)?;
         let units = spare.entry(key).or_default();
         let own = quantity.min(*units);
         *units -= own;
         if is_last && *units > 0 {
-            return part_of(line, key, Operation::Unlock, std::mem::take(units));
+            return change_from_line(line, key, Operation::Unlock, std::mem::take(units));
         }
-        part_of(line, key, Operation::Lock, quantity - own)
+        change_from_line(line, key, Operation::Lock, quantity - own)
     }
 
     /// The record that can give a line all its units, counting the order's own. Records in which it
     /// has most come first.
-    fn record_for(&self, line: &Change, spare: &Spare) -> Result<StockKey, Rejection> {
+    fn choose_record(&self, line: &Change, spare: &SpareUnits) -> Result<StockKey, Rejection> {
         let quantity = line.quantity.get();
-        let keep = line.kept();
+        let keep = line.units_to_keep();
         let offer = |key| {
             Some((
                 key,
-                quantity.min(units_in(spare, key)),
+                quantity.min(spare_units_in(spare, key)),
                 self.available(key)?,
             ))
         };
-        let mut offers = Vec::from_iter(line.candidates().filter_map(offer));
+        let mut offers = Vec::from_iter(line.candidate_keys().filter_map(offer));
         let &(first, own, available) = offers
             .first()
             .ok_or(Rejection::NotFound { key: line.key })?;
@@ -152,7 +158,7 @@ impl Draft<'_> {
     /// Unlocks the locked units of an order, releases the paid ones, and gives up the expired ones.
     pub(super) fn cancel(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let keys = self.give_up_expired_units(order)?;
-        order.check_size_within(keys.len(), MAX_CHANGES)?;
+        order.check_record_count_within(keys.len(), MAX_CHANGES)?;
         let mut moves = Vec::new();
         for row in self.holds_of(&order.order_id) {
             moves.push((row.hold.key, Operation::Unlock, row.hold.held.locked));
@@ -168,7 +174,7 @@ impl Draft<'_> {
             moves.push((*key, Operation::Unlock, 0));
         }
         for (key, operation, units) in moves {
-            let change = order.change(key, quantity_of(key, units)?);
+            let change = order.hold_change(key, to_quantity(key, units)?);
             self.apply(
                 0,
                 &Change {
@@ -184,8 +190,8 @@ impl Draft<'_> {
     /// records that the request has to end, after checking that it has locked their rows.
     fn give_up_expired_units(&mut self, order: &WholeOrder) -> Result<Vec<StockKey>, Rejection> {
         let holds = self.holds_of(&order.order_id);
-        let keys = order.records_to_end(&holds);
-        order.require_locked(&self.request.keys(), keys.iter().copied())?;
+        let keys = order.records_to_clear(&holds);
+        order.require_rows_locked(&self.request.keys(), keys.iter().copied())?;
         let expired = Vec::from_iter(
             holds
                 .into_iter()
@@ -209,14 +215,14 @@ impl Draft<'_> {
 ///
 /// Lines with fewer warehouses choose first. Otherwise a line for "warehouse 0 or 1" could take the
 /// only unit that a later line for "warehouse 0" can get.
-fn claim(lines: &[Change], spare: &mut Spare) -> Vec<(StockKey, u64)> {
+fn assign_spare_units(lines: &[Change], spare: &mut SpareUnits) -> Vec<(StockKey, u64)> {
     let mut claims = Vec::from_iter(lines.iter().map(|line| (line.key, 0)));
     let mut narrowest_first = Vec::from_iter(lines.iter().zip(&mut claims));
-    narrowest_first.sort_by_key(|(line, _)| line.candidates().count());
+    narrowest_first.sort_by_key(|(line, _)| line.candidate_keys().count());
     for (line, claim) in narrowest_first {
-        let own = |key| (key, line.quantity.get().min(units_in(spare, key)));
+        let own = |key| (key, line.quantity.get().min(spare_units_in(spare, key)));
         if let Some((key, units)) = line
-            .candidates()
+            .candidate_keys()
             .map(own)
             .min_by_key(|(_, units)| Reverse(*units))
         {
@@ -229,7 +235,7 @@ fn claim(lines: &[Change], spare: &mut Spare) -> Vec<(StockKey, u64)> {
 
 /// The change that moves so many units for a line. A lock of no units only sets the time of the
 /// hold.
-fn part_of(
+fn change_from_line(
     line: &Change,
     key: StockKey,
     operation: Operation,
@@ -238,7 +244,7 @@ fn part_of(
     Ok(Change {
         key,
         operation,
-        quantity: quantity_of(key, units)?,
+        quantity: to_quantity(key, units)?,
         expires_in: line.expires_in.filter(|_| operation == Operation::Lock),
         keep: None,
         intent: if units == 0 {
@@ -250,7 +256,7 @@ fn part_of(
     })
 }
 
-fn units_in(spare: &Spare, key: StockKey) -> u64 {
+fn spare_units_in(spare: &SpareUnits, key: StockKey) -> u64 {
     spare.get(&key).copied().unwrap_or(0)
 }
 
@@ -258,6 +264,6 @@ fn has_expired_units(row: &HoldRow) -> bool {
     row.hold.lapsed || row.has_losses()
 }
 
-fn quantity_of(key: StockKey, units: u64) -> Result<Quantity, Rejection> {
+fn to_quantity(key: StockKey, units: u64) -> Result<Quantity, Rejection> {
     Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
 }

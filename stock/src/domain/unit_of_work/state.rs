@@ -14,46 +14,48 @@ pub(super) type HoldKey = (OrderId, StockKey);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct State {
-    pub(super) rows: BTreeMap<StockKey, RowSlot>,
-    pub(super) holds: BTreeMap<HoldKey, HoldSlot>,
+    pub(super) rows: BTreeMap<StockKey, TrackedRow>,
+    pub(super) holds: BTreeMap<HoldKey, TrackedHold>,
     /// By order and position.
     customer_rows: BTreeMap<(OrderId, u64), CustomerRow>,
     /// Complete only for the customers whose limits may be checked.
-    customers: HashMap<Customer, Purchases>,
+    customers: HashMap<Customer, CustomerOrders>,
     pub(super) new_customer_rows: Vec<CustomerRow>,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct RowSlot {
-    pub(super) read: StockRow,
-    pub(super) now: StockRow,
+pub(super) struct TrackedRow {
+    pub(super) original: StockRow,
+    pub(super) current: StockRow,
     pub(super) fence: Option<u64>,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct HoldSlot {
+pub(super) struct TrackedHold {
     pub(super) row: HoldRow,
     pub(super) has_changed: bool,
 }
 
 /// The orders of a customer.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Purchases {
+pub(super) struct CustomerOrders {
     pub(super) orders: BTreeSet<OrderId>,
     /// The turn of the latest check.
     pub(super) turn: u64,
 }
 
 impl State {
-    pub(super) fn put_hold(&mut self, slot: HoldSlot) {
-        let key = (slot.row.hold.order_id.clone(), slot.row.hold.key);
-        self.holds.insert(key, slot);
+    pub(super) fn put_hold(&mut self, tracked: TrackedHold) {
+        let key = (tracked.row.hold.order_id.clone(), tracked.row.hold.key);
+        self.holds.insert(key, tracked);
     }
 
     pub(super) fn put_customer_row(&mut self, row: CustomerRow) {
-        let purchases = self.customers.entry(row.customer.clone()).or_default();
-        purchases.orders.insert(row.order_id.clone());
-        purchases.turn = purchases.turn.max(row.check.map_or(0, |check| check.turn));
+        let customer_orders = self.customers.entry(row.customer.clone()).or_default();
+        customer_orders.orders.insert(row.order_id.clone());
+        customer_orders.turn = customer_orders
+            .turn
+            .max(row.check.map_or(0, |check| check.turn));
         self.customer_rows
             .insert((row.order_id.clone(), row.position), row);
     }
@@ -64,7 +66,7 @@ impl State {
         self.customer_rows.range(all).map(|(_, row)| row).collect()
     }
 
-    pub(super) fn purchases(&self, customer: &Customer) -> Purchases {
+    pub(super) fn orders_of(&self, customer: &Customer) -> CustomerOrders {
         self.customers.get(customer).cloned().unwrap_or_default()
     }
 }

@@ -20,27 +20,27 @@ impl WholeOrder {
         if (self.kind.is_payment() || is_extension)
             && let Some(hold) = holds.iter().find(|hold| hold.lapsed)
         {
-            return Err(expired(hold));
+            return Err(hold_expired_error(hold));
         }
         let mut changes = Vec::new();
         for hold in &holds {
-            let units = match hold.held.source(self.kind.operation()) {
+            let units = match hold.held.source_level(self.kind.operation()) {
                 (0, _) => continue,
                 _ if is_extension => 0,
                 (units, _) => units,
             };
             let quantity = Quantity::new(units)
                 .map_err(|error| Rejection::refused(hold.key, LevelsError::from(error)))?;
-            changes.push(self.change(hold.key, quantity));
+            changes.push(self.hold_change(hold.key, quantity));
         }
         if changes.is_empty() {
-            return Err(self.nothing_to_move(&holds));
+            return Err(self.nothing_to_move_error(&holds));
         }
         // Allow up to `MAX_CHANGES` records here, which is more than a request may lock for one
         // order. An order can exceed that smaller limit through concurrent requests, or through
         // requests that Redis accepted before the database saw them. Such an order must still be
         // usable.
-        self.check_size_within(changes.len(), MAX_CHANGES)?;
+        self.check_record_count_within(changes.len(), MAX_CHANGES)?;
         changes.sort_unstable_by_key(|change| change.key);
         if planted("orders-moved-in-part") {
             changes.truncate(1);
@@ -48,7 +48,7 @@ impl WholeOrder {
         Ok(changes)
     }
 
-    fn nothing_to_move(&self, holds: &[&Hold]) -> Rejection {
+    fn nothing_to_move_error(&self, holds: &[&Hold]) -> Rejection {
         let operation = self.kind.operation();
         // The order has no units for this operation. Report "expired" for an unlock if a hold has
         // expired. A release or a deduction needs paid units, which never expire. So report
@@ -56,20 +56,24 @@ impl WholeOrder {
         let is_unpaid = holds.iter().all(|hold| hold.state == HoldState::Expired);
         let lapsed = holds.iter().find(|hold| hold.lapsed);
         match lapsed {
-            Some(hold) if operation == Operation::Unlock || is_unpaid => expired(hold),
+            Some(hold) if operation == Operation::Unlock || is_unpaid => hold_expired_error(hold),
             _ => Rejection::NothingHeld {
                 order_id: self.order_id.clone(),
-                level: Held::default().source(operation).1,
+                level: Held::default().source_level(operation).1,
             },
         }
     }
 
     /// Rejects a lock that leaves the order with too many records.
-    pub(super) fn check_size(&self, count: usize) -> Result<(), Rejection> {
-        self.check_size_within(count, MAX_ORDER_RECORDS)
+    pub(super) fn check_record_count(&self, count: usize) -> Result<(), Rejection> {
+        self.check_record_count_within(count, MAX_ORDER_RECORDS)
     }
 
-    pub(super) fn check_size_within(&self, count: usize, most: usize) -> Result<(), Rejection> {
+    pub(super) fn check_record_count_within(
+        &self,
+        count: usize,
+        most: usize,
+    ) -> Result<(), Rejection> {
         if count <= most {
             return Ok(());
         }
@@ -82,7 +86,7 @@ impl WholeOrder {
 
     /// Has the request start over unless it has locked all `needed` records. `locked` must be
     /// sorted.
-    pub(super) fn require_locked(
+    pub(super) fn require_rows_locked(
         &self,
         locked: &[StockKey],
         needed: impl Iterator<Item = StockKey>,
@@ -98,7 +102,7 @@ impl WholeOrder {
     }
 }
 
-fn expired(hold: &Hold) -> Rejection {
+fn hold_expired_error(hold: &Hold) -> Rejection {
     let order_id = hold.order_id.clone();
     Rejection::refused(hold.key, Refusal::HoldExpired { order_id })
 }

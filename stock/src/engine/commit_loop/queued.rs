@@ -13,14 +13,14 @@ use crate::engine::waits::Wait;
 ///
 /// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do
 /// forwarded jobs.
-const MARGIN: Duration = Duration::from_millis(300);
+const DEADLINE_GRACE_PERIOD: Duration = Duration::from_millis(300);
 
 /// A job that waits, or is in a transaction.
 #[derive(Debug)]
-pub(super) struct Queued {
+pub(super) struct QueuedJob {
     pub(super) job: Job,
     /// When the job is rejected if it has not begun.
-    pub(super) until: Instant,
+    pub(super) deadline: Instant,
     /// How many leases the job has lost.
     pub(super) lost_leases: u32,
     /// Whether the job has left a transaction because other transactions had its rows locked.
@@ -31,23 +31,25 @@ pub(super) struct Queued {
     caller: oneshot::Sender<JobResult>,
 }
 
-impl Queued {
-    pub(super) fn new(job: Job, wait: Duration) -> (Self, oneshot::Receiver<JobResult>) {
+impl QueuedJob {
+    pub(super) fn new(job: Job, queue_timeout: Duration) -> (Self, oneshot::Receiver<JobResult>) {
         job.waits.begin(Wait::Queue);
-        let (caller, verdict) = oneshot::channel();
+        let (caller, result) = oneshot::channel();
         let queued = Self {
-            until: job.forwarded.map_or(job.arrived + wait, |it| it.until),
+            deadline: job
+                .forwarded
+                .map_or(job.arrived + queue_timeout, |forwarded| forwarded.until),
             job,
             lost_leases: 0,
             met_locked_rows: false,
             paused_until: None,
             caller,
         };
-        (queued, verdict)
+        (queued, result)
     }
 
-    pub(super) fn finish(self, verdict: JobResult) {
-        let _ = self.caller.send(verdict);
+    pub(super) fn finish(self, result: JobResult) {
+        let _ = self.caller.send(result);
     }
 
     /// Keeps the job out of transactions for a while, because another transaction has one of its
@@ -67,12 +69,12 @@ impl Queued {
     }
 
     /// Whether the job is to be rejected.
-    pub(super) fn is_late(&self, now: Instant) -> bool {
-        let margin = if self.met_locked_rows || self.job.forwarded.is_some() {
+    pub(super) fn is_overdue(&self, now: Instant) -> bool {
+        let grace_period = if self.met_locked_rows || self.job.forwarded.is_some() {
             Duration::ZERO
         } else {
-            MARGIN
+            DEADLINE_GRACE_PERIOD
         };
-        now >= self.until + margin
+        now >= self.deadline + grace_period
     }
 }

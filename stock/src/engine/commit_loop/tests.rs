@@ -22,7 +22,7 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
         .node(SimNode::new("node"))
         .build()
         .unwrap();
-    let runner = Arc::new(Runner::new(store, Meters::new("test")));
+    let runner = Arc::new(TransactionRunner::new(store, Meters::new("test")));
     let (_, arrivals) = mpsc::unbounded_channel();
     (
         CommitLoop::new(runner, Some((redlock, Queuing::BehindAll)), arrivals),
@@ -35,14 +35,14 @@ fn key(variant: u64) -> StockKey {
 }
 
 /// Returns a request for records 1 and 2, and the receiver of its response.
-fn basket(wait: Duration) -> (Queued, oneshot::Receiver<JobResult>) {
+fn basket(wait: Duration) -> (QueuedJob, oneshot::Receiver<JobResult>) {
     let changes =
         [1, 2].map(|variant| Change::new(key(variant), Operation::Lock, Quantity::new(1).unwrap()));
-    Queued::new(Job::new(Request::batch(changes.into())), wait)
+    QueuedJob::new(Job::new(Request::batch(changes.into())), wait)
 }
 
-fn selection(jobs: Vec<Queued>, lock_wait: LockWait) -> Selection {
-    Selection {
+fn selection(jobs: Vec<QueuedJob>, lock_wait: LockWait) -> SelectedJobs {
+    SelectedJobs {
         jobs,
         leases: Leases::new(),
         lock_wait,
@@ -53,8 +53,8 @@ fn selection(jobs: Vec<Queued>, lock_wait: LockWait) -> Selection {
 async fn a_request_past_its_deadline_is_rejected_at_once_if_its_rows_are_locked() {
     let (mut commit_loop, _folder) = commit_loop().await;
     let (late, mut response) = basket(Duration::ZERO);
-    let outcome = Outcome::RowsLocked(vec![(key(1), 0)]);
-    commit_loop.finish(selection(vec![late], LockWait::Short), vec![outcome]);
+    let outcome = JobOutcome::RowsLocked(vec![(key(1), 0)]);
+    commit_loop.finish_transaction(selection(vec![late], LockWait::Short), vec![outcome]);
     assert_eq!(
         response
             .try_recv()
@@ -78,7 +78,7 @@ async fn a_retry_waits_longer_for_row_locks_only_if_its_batch_has_no_overdue_req
             (basket(MINUTE), basket(wait));
         retry.met_locked_rows = true;
         commit_loop.waiting.extend([retry, other]);
-        let selection = commit_loop.select(Instant::now());
+        let selection = commit_loop.select_jobs(Instant::now());
         assert_eq!((selection.jobs.len(), selection.lock_wait), (2, expected));
     }
 }
@@ -92,7 +92,7 @@ async fn a_row_is_no_longer_marked_stuck_once_a_wait_for_its_lock_succeeds() {
         while !waiter.is_finished() {
             tokio::task::yield_now().await;
         }
-        commit_loop.finish(selection(Vec::new(), lock_wait), Vec::new());
+        commit_loop.finish_transaction(selection(Vec::new(), lock_wait), Vec::new());
         assert!(!commit_loop.stuck_rows.contains(key(1)), "{lock_wait:?}");
     }
 }

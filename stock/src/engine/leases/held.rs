@@ -5,17 +5,17 @@ use std::time::{Duration, Instant};
 use redlock::Guard;
 
 #[derive(Debug, Clone, Copy)]
-struct Terms {
+struct LeaseTerms {
     /// After this time the process releases the lease, and asks again.
-    turn: Duration,
+    turn_length: Duration,
     /// How long the lease may be unused.
-    linger: Duration,
+    idle_timeout: Duration,
 }
 
 /// The terms while no other process waits for the record.
-const UNCONTENDED: Terms = Terms {
-    turn: Duration::from_millis(250),
-    linger: Duration::from_millis(200),
+const UNCONTENDED_TERMS: LeaseTerms = LeaseTerms {
+    turn_length: Duration::from_millis(250),
+    idle_timeout: Duration::from_millis(200),
 };
 
 /// The terms while other processes wait for the record.
@@ -23,17 +23,17 @@ const UNCONTENDED: Terms = Terms {
 /// The turn is short, because a request waits for the turn of every process ahead of it: 30 ms
 /// behind three processes. A much shorter turn would lower the throughput, because nothing is
 /// written during a hand-over, which takes about as long as a transaction.
-const CONTENDED: Terms = Terms {
-    turn: Duration::from_millis(10),
-    linger: Duration::from_millis(2),
+const CONTENDED_TERMS: LeaseTerms = LeaseTerms {
+    turn_length: Duration::from_millis(10),
+    idle_timeout: Duration::from_millis(2),
 };
 
 /// The terms of an instance while no other program waits. Instances do not wait for each other, so
 /// turns can be longer. A job that meets the end of a turn misses a transaction, and delays the
 /// other jobs of its message.
-const OF_INSTANCE: Terms = Terms {
-    turn: Duration::from_secs(1),
-    linger: Duration::from_millis(800),
+const INSTANCE_TERMS: LeaseTerms = LeaseTerms {
+    turn_length: Duration::from_secs(1),
+    idle_timeout: Duration::from_millis(800),
 };
 
 /// Whose record leases a process waits for.
@@ -54,15 +54,15 @@ pub(super) struct HeldLease {
     /// When the commit loop last chose a job to run under this lease. `None` before the first use.
     pub(super) used_at: Option<Instant>,
     granted_at: Instant,
-    terms: Terms,
+    terms: LeaseTerms,
 }
 
 impl HeldLease {
     pub(super) fn new(guard: Guard, is_contended: bool, queuing: Queuing, now: Instant) -> Self {
         let terms = match queuing {
-            _ if is_contended => CONTENDED,
-            Queuing::BehindAll => UNCONTENDED,
-            Queuing::BehindPrograms => OF_INSTANCE,
+            _ if is_contended => CONTENDED_TERMS,
+            Queuing::BehindAll => UNCONTENDED_TERMS,
+            Queuing::BehindPrograms => INSTANCE_TERMS,
         };
         Self {
             guard,
@@ -77,10 +77,10 @@ impl HeldLease {
     /// Always false before the first use. For example, a lease with a turn of 10 ms arrives during
     /// a transaction of 50 ms. The next transaction still uses that lease.
     pub(super) fn is_turn_over(&self, now: Instant) -> bool {
-        self.used_at.is_some() && now >= self.granted_at + self.terms.turn
+        self.used_at.is_some() && now >= self.granted_at + self.terms.turn_length
     }
 
     pub(super) fn is_idle(&self, now: Instant) -> bool {
-        now >= self.used_at.unwrap_or(self.granted_at) + self.terms.linger
+        now >= self.used_at.unwrap_or(self.granted_at) + self.terms.idle_timeout
     }
 }

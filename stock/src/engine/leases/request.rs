@@ -13,26 +13,26 @@ use crate::engine::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
 /// The prefix of a record lease's owner if an instance of the service holds the lease.
-const INSTANCE: &str = "stock-instance/";
+const INSTANCE_OWNER_PREFIX: &str = "stock-instance/";
 
 /// The owner prefixes that instances of version 0.1.1 use.
-const OLDER_INSTANCES: [&str; 2] = ["stock-writer/", "stock-leaving"];
+const LEGACY_OWNER_PREFIXES: [&str; 2] = ["stock-writer/", "stock-leaving"];
 
 /// How long a request waits for the lease.
-const WAIT: Duration = Duration::from_secs(1);
+const LEASE_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the retry of a lease request waits, after the first try found no quorum. A single slow
 /// round is not an outage.
-const SECOND_WAIT: Duration = Duration::from_millis(200);
+const NO_QUORUM_RETRY_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The pause before a waiting instance first asks who holds the lease.
-const FIRST_HOLDER_CHECK: Duration = Duration::from_millis(3);
+const MIN_HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(3);
 
 /// The pause doubles up to this time.
-const LONGEST_HOLDER_CHECK: Duration = Duration::from_millis(100);
+const MAX_HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many records are remembered as existing.
-const KNOWN_RECORDS: usize = 100_000;
+const MAX_KNOWN_RECORDS: usize = 100_000;
 
 /// The result of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
@@ -51,7 +51,7 @@ pub(in crate::engine) enum LeaseResponse {
 }
 
 /// Sends lease requests. The tasks of all requests share one requester.
-pub(super) struct Requester {
+pub(super) struct LeaseRequester {
     store: Arc<Store>,
     redlock: Redlock,
     queuing: Queuing,
@@ -60,19 +60,19 @@ pub(super) struct Requester {
     existing: Cache<StockKey, ()>,
 }
 
-impl Requester {
+impl LeaseRequester {
     pub(super) fn new(store: Arc<Store>, redlock: Redlock, queuing: Queuing) -> Self {
         Self {
             store,
             redlock,
             queuing,
-            existing: Cache::new(KNOWN_RECORDS),
+            existing: Cache::new(MAX_KNOWN_RECORDS),
         }
     }
 
     /// Releases the record's previous lease, if there is one, and requests a new lease.
     pub(super) async fn request(&self, mut wanted: WantedLease) -> LeaseResponse {
-        match self.exists(wanted.key).await {
+        match self.record_exists(wanted.key).await {
             Ok(true) => {}
             Ok(false) => return LeaseResponse::NoRecord,
             Err(error) => return LeaseResponse::Failed(error.into()),
@@ -85,19 +85,19 @@ impl Requester {
             let _ = previous.release().await;
         }
         if self.queuing == Queuing::BehindAll {
-            return self.wait_for(&wanted).await;
+            return self.wait_for_lease(&wanted).await;
         }
         if is_first && let Some(response) = self.try_once(&wanted).await {
             return response;
         }
         tokio::select! {
             biased;
-            response = self.wait_for(&wanted) => response,
-            asked_at = self.held_by_instance(wanted.key) => LeaseResponse::HeldByInstance { asked_at },
+            response = self.wait_for_lease(&wanted) => response,
+            asked_at = self.wait_until_held_by_instance(wanted.key) => LeaseResponse::HeldByInstance { asked_at },
         }
     }
 
-    async fn exists(&self, key: StockKey) -> Result<bool, StoreError> {
+    async fn record_exists(&self, key: StockKey) -> Result<bool, StoreError> {
         if self.existing.get(&key).is_some() {
             return Ok(true);
         }
@@ -114,17 +114,17 @@ impl Requester {
         let asked_at = Instant::now();
         match self.lock(wanted, Duration::ZERO).await {
             Ok(guard) => Some(LeaseResponse::Granted(guard)),
-            Err(LockError::Contended { holder, .. }) if is_instance(holder.as_deref()) => {
+            Err(LockError::Contended { holder, .. }) if is_instance_owner(holder.as_deref()) => {
                 Some(LeaseResponse::HeldByInstance { asked_at })
             }
             Err(_) => None,
         }
     }
 
-    async fn wait_for(&self, wanted: &WantedLease) -> LeaseResponse {
+    async fn wait_for_lease(&self, wanted: &WantedLease) -> LeaseResponse {
         let key = wanted.key;
-        let lease = match self.lock(wanted, WAIT).await {
-            Err(error) if !error.is_contended() => self.lock(wanted, SECOND_WAIT).await,
+        let lease = match self.lock(wanted, LEASE_WAIT_TIMEOUT).await {
+            Err(error) if !error.is_contended() => self.lock(wanted, NO_QUORUM_RETRY_TIMEOUT).await,
             lease => lease,
         };
         match lease {
@@ -138,13 +138,13 @@ impl Requester {
 
     /// Acquires the lease, waiting for `longest` at most. After a timeout, returns the error of the
     /// last attempt.
-    async fn lock(&self, wanted: &WantedLease, longest: Duration) -> Result<Guard, LockError> {
-        let wait = wanted.until.saturating_duration_since(Instant::now());
+    async fn lock(&self, wanted: &WantedLease, max_wait: Duration) -> Result<Guard, LockError> {
+        let wait = wanted.deadline.saturating_duration_since(Instant::now());
         let mut request = self.redlock.lock(wanted.key.lock_key());
         if self.queuing == Queuing::BehindPrograms {
-            request = request.owner(format!("{INSTANCE}{}", std::process::id()));
+            request = request.owner(format!("{INSTANCE_OWNER_PREFIX}{}", std::process::id()));
         }
-        let request = request.wait(wait.min(longest));
+        let request = request.wait(wait.min(max_wait));
         let locked = request.fence_floor(wanted.fence_floor).await;
         locked.map_err(|error| match error {
             LockError::TimedOut { last, .. } => *last,
@@ -153,23 +153,23 @@ impl Requester {
     }
 
     /// Polls until an instance has the lease. Returns the time at which the last poll began.
-    async fn held_by_instance(&self, key: StockKey) -> Instant {
-        let mut pause = FIRST_HOLDER_CHECK;
+    async fn wait_until_held_by_instance(&self, key: StockKey) -> Instant {
+        let mut pause = MIN_HOLDER_POLL_INTERVAL;
         loop {
             tokio::time::sleep(pause).await;
             let asked_at = Instant::now();
             // Read the lock's state with `watch`, because `inspect` would wait for a node that
             // hangs.
             let state = self.redlock.watch(key.lock_key()).changed().await;
-            if is_instance(state.owner()) {
+            if is_instance_owner(state.owner()) {
                 return asked_at;
             }
-            pause = LONGEST_HOLDER_CHECK.min(2 * pause);
+            pause = MAX_HOLDER_POLL_INTERVAL.min(2 * pause);
         }
     }
 }
 
-fn is_instance(owner: Option<&str>) -> bool {
-    let mut prefixes = OLDER_INSTANCES.iter().chain([&INSTANCE]);
+fn is_instance_owner(owner: Option<&str>) -> bool {
+    let mut prefixes = LEGACY_OWNER_PREFIXES.iter().chain([&INSTANCE_OWNER_PREFIX]);
     owner.is_some_and(|owner| prefixes.any(|prefix| owner.starts_with(prefix)))
 }

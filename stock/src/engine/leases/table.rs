@@ -17,14 +17,14 @@ use crate::failpoint;
 use crate::metrics::Meters;
 
 /// The pause between two requests to lock nodes without a quorum.
-const QUORUM_RETRY: Duration = Duration::from_millis(500);
+const QUORUM_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The leases of all records.
 #[derive(Debug)]
 pub(in crate::engine) struct LeaseTable {
     meters: Meters,
     queuing: Queuing,
-    records: HashMap<StockKey, State>,
+    records: HashMap<StockKey, LeaseState>,
     /// Leases that have to be requested now.
     wanted: Vec<WantedLease>,
     /// Set while the lock nodes have no quorum: when they are asked again.
@@ -32,7 +32,7 @@ pub(in crate::engine) struct LeaseTable {
 }
 
 #[derive(Debug)]
-enum State {
+enum LeaseState {
     Requested { since: Instant },
     Held(HeldLease),
 }
@@ -45,7 +45,7 @@ pub(super) struct WantedLease {
     pub(super) fence_floor: u64,
     /// The deadline of the job that has triggered this request. Other jobs that need the lease do
     /// not change it.
-    pub(super) until: Instant,
+    pub(super) deadline: Instant,
     /// The record's previous lease, which has to be released first. Its turn is over, or it is
     /// lost or stale.
     pub(super) previous: Option<Guard>,
@@ -54,10 +54,10 @@ pub(super) struct WantedLease {
 /// Whether a job may be in the next transaction.
 #[derive(Debug)]
 pub(in crate::engine) enum Admission {
-    Under(Lease),
+    UnderLease(Lease),
     WithoutLease,
     /// The job waits for its lease, which was requested at `since`.
-    Waits {
+    WaitsForLease {
         since: Instant,
     },
 }
@@ -83,14 +83,19 @@ impl LeaseTable {
     }
 
     /// Requests the lease of a record, unless this process holds it or has requested it. While the
-    /// lock nodes have no quorum, makes at most one such request per `QUORUM_RETRY`.
-    pub(in crate::engine) fn want(&mut self, key: StockKey, until: Instant, now: Instant) {
+    /// lock nodes have no quorum, makes at most one such request per `QUORUM_RETRY_INTERVAL`.
+    pub(in crate::engine) fn request_if_needed(
+        &mut self,
+        key: StockKey,
+        deadline: Instant,
+        now: Instant,
+    ) {
         let is_pausing = self.no_quorum_until.is_some_and(|until| now < until);
         if is_pausing || self.records.contains_key(&key) {
             return;
         }
-        self.no_quorum_until = self.no_quorum_until.map(|_| now + QUORUM_RETRY);
-        self.request(key, 0, until, now);
+        self.no_quorum_until = self.no_quorum_until.map(|_| now + QUORUM_RETRY_INTERVAL);
+        self.queue_request(key, 0, deadline, now);
     }
 
     /// Decides whether a job runs under its lease, waits for it, or runs without it because the
@@ -101,24 +106,26 @@ impl LeaseTable {
     pub(in crate::engine) fn admit(
         &mut self,
         key: StockKey,
-        until: Instant,
+        deadline: Instant,
         now: Instant,
     ) -> Admission {
-        self.want(key, until, now);
-        if let Some(lease) = self.use_lease(key, until, now) {
-            return Admission::Under(lease);
+        self.request_if_needed(key, deadline, now);
+        if let Some(lease) = self.use_lease(key, deadline, now) {
+            return Admission::UnderLease(lease);
         }
         let has_quorum = self.no_quorum_until.is_none();
         match self.records.get(&key) {
-            Some(&State::Requested { since }) if has_quorum => Admission::Waits { since },
+            Some(&LeaseState::Requested { since }) if has_quorum => {
+                Admission::WaitsForLease { since }
+            }
             _ => Admission::WithoutLease,
         }
     }
 
     /// Returns the lease of a record, and marks it as used. If the lease is lost or its turn is
     /// over, requests a new lease and returns `None`.
-    fn use_lease(&mut self, key: StockKey, until: Instant, now: Instant) -> Option<Lease> {
-        let Some(State::Held(held)) = self.records.get_mut(&key) else {
+    fn use_lease(&mut self, key: StockKey, deadline: Instant, now: Instant) -> Option<Lease> {
+        let Some(LeaseState::Held(held)) = self.records.get_mut(&key) else {
             return None;
         };
         if held.used_at != Some(now) {
@@ -129,7 +136,7 @@ impl LeaseTable {
             };
             if let Some(ended) = ended {
                 ended.increment(1);
-                self.request(key, 0, until, now);
+                self.queue_request(key, 0, deadline, now);
                 return None;
             }
             if held.used_at.replace(now).is_some() {
@@ -142,42 +149,49 @@ impl LeaseTable {
 
     /// Replaces a lost or stale lease: requests a new lease with a token above `fence_floor`. Does
     /// nothing if a request for this record is already pending.
-    pub(in crate::engine) fn replace(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
-        if !matches!(self.records.get(&key), Some(State::Requested { .. })) {
+    pub(in crate::engine) fn replace(
+        &mut self,
+        key: StockKey,
+        fence_floor: u64,
+        deadline: Instant,
+    ) {
+        if !matches!(self.records.get(&key), Some(LeaseState::Requested { .. })) {
             if fence_floor > 0 {
                 self.meters.stale.increment(1);
             } else {
                 self.meters.lost.increment(1);
             }
-            self.request(key, fence_floor, until, Instant::now());
+            self.queue_request(key, fence_floor, deadline, Instant::now());
         }
     }
 
-    fn request(&mut self, key: StockKey, fence_floor: u64, until: Instant, now: Instant) {
-        let previous = self.records.insert(key, State::Requested { since: now });
+    fn queue_request(&mut self, key: StockKey, fence_floor: u64, deadline: Instant, now: Instant) {
+        let previous = self
+            .records
+            .insert(key, LeaseState::Requested { since: now });
         self.wanted.push(WantedLease {
             key,
             fence_floor,
-            until,
-            previous: previous.and_then(State::into_guard),
+            deadline,
+            previous: previous.and_then(LeaseState::into_guard),
         });
     }
 
     /// Stores a granted lease. `is_contended` says whether other processes want the lease.
     pub(super) fn grant(&mut self, key: StockKey, guard: Guard, is_contended: bool, now: Instant) {
         let held = HeldLease::new(guard, is_contended, self.queuing, now);
-        self.records.insert(key, State::Held(held));
+        self.records.insert(key, LeaseState::Held(held));
     }
 
     /// Forgets a failed lease request, so that a job can request the lease again.
-    pub(super) fn give_up(&mut self, key: StockKey) {
+    pub(super) fn forget_request(&mut self, key: StockKey) {
         self.records.remove(&key);
     }
 
     /// Notes whether the lock nodes have a quorum. Returns true if the state has changed.
     pub(super) fn set_quorum(&mut self, has_quorum: bool, now: Instant) -> bool {
         let had_quorum = self.no_quorum_until.is_none();
-        self.no_quorum_until = (!has_quorum).then_some(now + QUORUM_RETRY);
+        self.no_quorum_until = (!has_quorum).then_some(now + QUORUM_RETRY_INTERVAL);
         had_quorum != has_quorum
     }
 
@@ -189,19 +203,21 @@ impl LeaseTable {
         is_needed: impl Fn(StockKey) -> bool,
     ) {
         self.records.retain(|key, state| match state {
-            State::Requested { .. } => true,
-            State::Held(held) => !held.is_idle(now) || (held.used_at.is_none() && is_needed(*key)),
+            LeaseState::Requested { .. } => true,
+            LeaseState::Held(held) => {
+                !held.is_idle(now) || (held.used_at.is_none() && is_needed(*key))
+            }
         });
     }
 
     /// Removes all leases.
     pub(super) fn take_all(&mut self) -> Vec<Guard> {
         let states = self.records.drain().map(|(_, state)| state);
-        states.filter_map(State::into_guard).collect()
+        states.filter_map(LeaseState::into_guard).collect()
     }
 }
 
-impl State {
+impl LeaseState {
     fn into_guard(self) -> Option<Guard> {
         match self {
             Self::Held(held) => Some(held.guard),

@@ -28,7 +28,7 @@ pub(super) async fn lock(
     } else {
         steps::lock(batch, transaction).await?
     };
-    reached(batch, "claimed");
+    reach_failpoint(batch, "claimed");
     Ok(locked)
 }
 
@@ -44,7 +44,7 @@ pub(super) async fn save(
         overwrite_newer_versions(transaction, &mut changeset).await?;
     }
     let entries = steps::save(batch, transaction, changeset).await?;
-    reached(batch, "written");
+    reach_failpoint(batch, "written");
     // For this injected bug, delay a quarter of the commits, so that log entries become visible out
     // of order. The bug makes the change feed skip an entry, but only if a consumer reads while a
     // newer entry is committed and this one is not.
@@ -65,7 +65,7 @@ pub(super) async fn commit(
     batch: &Batch<'_, '_>,
     transaction: Transaction,
 ) -> Result<(), StoreError> {
-    reached(batch, "before-commit");
+    reach_failpoint(batch, "before-commit");
     match steps::commit(batch, transaction).await {
         Err(StoreError::Unknown(_)) if planted("redlocked-lost-commit-answered") => Ok(()),
         committed => committed,
@@ -73,7 +73,7 @@ pub(super) async fn commit(
 }
 
 /// Marks a point at which tests can stop the process. The point is named `{repository}-{moment}`.
-fn reached(batch: &Batch<'_, '_>, moment: &str) {
+fn reach_failpoint(batch: &Batch<'_, '_>, moment: &str) {
     let repository = match batch.lock_wait {
         LockWait::Long => "row-lock",
         _ => "redlocked",

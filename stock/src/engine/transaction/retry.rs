@@ -2,27 +2,27 @@
 
 use std::time::Duration;
 
-use super::{Batch, Outcome};
+use super::{Batch, JobOutcome};
 use crate::error_chain::chain;
 use crate::store::{LockWait, StoreError};
 
 /// The most attempts for a batch of one job that conflicts with other transactions.
-const ATTEMPTS: u32 = 5;
+const MAX_SINGLE_JOB_ATTEMPTS: u32 = 5;
 
 /// The most attempts for a batch of several jobs. Then the batch is split, and each half gets its
 /// own transaction.
-const ATTEMPTS_TOGETHER: u32 = 2;
+const MAX_ATTEMPTS_BEFORE_SPLIT: u32 = 2;
 
 /// The longest pause before the second attempt. It grows with each attempt.
-const PAUSE_MS: u64 = 10;
+const BACKOFF_STEP_MS: u64 = 10;
 
 impl Batch<'_, '_> {
     /// Returns the batches to run after this batch's transaction has failed: the same batch, or its
     /// two halves. If no retry is left or can help, fails the jobs with `error` and returns no
     /// batch.
-    pub(super) async fn retry_after(mut self, error: &StoreError) -> Vec<Self> {
+    pub(super) async fn batches_to_retry(mut self, error: &StoreError) -> Vec<Self> {
         tracing::debug!(error = %chain(error), requests = self.members.len(), "a transaction was rolled back");
-        if error.is_denied() && self.remove_forwarded(error) {
+        if error.is_denied() && self.fail_forwarded_jobs(error) {
             tracing::warn!(
                 error = %chain(error),
                 "the database user is missing a privilege; this instance will return forwarded \
@@ -43,19 +43,19 @@ impl Batch<'_, '_> {
         }
         let is_single = self.members.len() == 1;
         let attempts = if is_single {
-            ATTEMPTS
+            MAX_SINGLE_JOB_ATTEMPTS
         } else {
-            ATTEMPTS_TOGETHER
+            MAX_ATTEMPTS_BEFORE_SPLIT
         };
         self.conflicts += 1;
         if is_conflict && self.conflicts < attempts {
-            self.pause().await;
+            self.back_off().await;
             return vec![self];
         }
         let may_concern_one =
             is_conflict || matches!(error, StoreError::Other(_) | StoreError::Damaged { .. });
         if is_single || !may_concern_one {
-            self.remove(|_| Some(Outcome::Decided(Err(error.clone().into()))));
+            self.remove_jobs(|_| Some(JobOutcome::Finished(Err(error.clone().into()))));
             return Vec::new();
         }
         self.conflicts = 0;
@@ -68,18 +68,18 @@ impl Batch<'_, '_> {
 
     /// Fails the forwarded jobs, so that their senders run them. Only these jobs need rights on the
     /// forwarding fence. Returns whether there were any.
-    fn remove_forwarded(&mut self, error: &StoreError) -> bool {
-        self.remove(|job| {
+    fn fail_forwarded_jobs(&mut self, error: &StoreError) -> bool {
+        self.remove_jobs(|job| {
             job.forwarded
-                .map(|_| Outcome::Decided(Err(error.clone().into())))
+                .map(|_| JobOutcome::Finished(Err(error.clone().into())))
         })
     }
 
     /// Lets transactions that have collided try again at different times. The commit loop never
     /// pauses, because all other jobs of the instance wait behind it.
-    async fn pause(&self) {
+    async fn back_off(&self) {
         if self.lock_wait == LockWait::Long {
-            let pause = rand::random_range(0..=PAUSE_MS * u64::from(self.conflicts));
+            let pause = rand::random_range(0..=BACKOFF_STEP_MS * u64::from(self.conflicts));
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
     }

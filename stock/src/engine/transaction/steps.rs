@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Instant;
 
-use super::{Batch, Outcome};
+use super::{Batch, JobOutcome};
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
@@ -30,7 +30,7 @@ pub(super) async fn lock(
         keys: &keys,
         wait: batch.lock_wait,
         requests: &requests,
-        fence: batch.fence().is_some(),
+        fence: batch.forwarding_fence().is_some(),
     };
     let locked = loop {
         match transaction.lock_and_read(needs).await? {
@@ -39,12 +39,14 @@ pub(super) async fn lock(
         }
     };
     if needs.wait == LockWait::None {
-        remove_blocked(batch, transaction, keys, &locked.rows).await?;
+        remove_blocked_jobs(batch, transaction, keys, &locked.rows).await?;
     }
-    remove_stale(batch, &locked.rows);
-    batch.remove(|job| {
+    remove_jobs_with_stale_leases(batch, &locked.rows);
+    batch.remove_jobs(|job| {
         let is_fenced = job.forwarded?.fence != locked.fence;
-        is_fenced.then_some(Outcome::Decided(Err(JobError::OtherFence(locked.fence))))
+        is_fenced.then_some(JobOutcome::Finished(Err(JobError::OtherFence(
+            locked.fence,
+        ))))
     });
     for job in batch.jobs() {
         batch.meters.waits.record(job.arrived.elapsed());
@@ -54,13 +56,13 @@ pub(super) async fn lock(
 
 /// Removes the jobs that need a row which another transaction has locked. `free` are the rows that
 /// this transaction has locked.
-async fn remove_blocked(
+async fn remove_blocked_jobs(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
     mut keys: Vec<StockKey>,
     free: &[StockRow],
 ) -> Result<(), StoreError> {
-    let free = by_key(free);
+    let free = index_by_key(free);
     keys.retain(|key| !free.contains_key(key));
     if keys.is_empty() {
         return Ok(());
@@ -72,24 +74,24 @@ async fn remove_blocked(
     if !blocked.is_empty() {
         batch.meters.conflicts.increment(1);
     }
-    let blocked = by_key(&blocked);
-    batch.remove(|job| {
+    let blocked = index_by_key(&blocked);
+    batch.remove_jobs(|job| {
         let with_version = |key: &StockKey| Some((*key, blocked.get(key)?.record.version));
         let versions: Vec<_> = job.keys.iter().filter_map(with_version).collect();
-        (!versions.is_empty()).then_some(Outcome::RowsLocked(versions))
+        (!versions.is_empty()).then_some(JobOutcome::RowsLocked(versions))
     });
     Ok(())
 }
 
 /// Removes the jobs whose lease has a smaller token than their row.
-fn remove_stale(batch: &mut Batch<'_, '_>, rows: &[StockRow]) {
+fn remove_jobs_with_stale_leases(batch: &mut Batch<'_, '_>, rows: &[StockRow]) {
     let leases = batch.leases;
-    let rows = by_key(rows);
-    batch.remove(|job| {
+    let rows = index_by_key(rows);
+    batch.remove_jobs(|job| {
         let key = job.lease?;
         let fence = leases.get(&key)?.fence().get();
         let stored = rows.get(&key)?.fence;
-        (stored > fence).then_some(Outcome::NeedsLease {
+        (stored > fence).then_some(JobOutcome::NeedsLease {
             fence_floor: stored,
             error: RepositoryError::StaleFence { key, fence, stored },
         })
@@ -109,10 +111,10 @@ pub(super) async fn save(
 /// Fails if a lease has ended. Its jobs leave the batch, and the others need a new transaction.
 pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
     let leases = batch.leases;
-    let has_lost_leases = batch.remove(|job| {
+    let has_lost_leases = batch.remove_jobs(|job| {
         let key = job.lease?;
         let is_lost = !leases.get(&key)?.is_valid();
-        is_lost.then_some(Outcome::NeedsLease {
+        is_lost.then_some(JobOutcome::NeedsLease {
             fence_floor: 0,
             error: RepositoryError::LeaseLost { key },
         })
@@ -128,7 +130,7 @@ pub(super) async fn commit(
     transaction: Transaction,
 ) -> Result<(), StoreError> {
     let sent = Instant::now();
-    let committed = match batch.fence() {
+    let committed = match batch.forwarding_fence() {
         Some(value) => transaction.commit_if_fence_is(value).await,
         None => transaction.commit().await,
     };
@@ -136,6 +138,6 @@ pub(super) async fn commit(
     committed
 }
 
-fn by_key(rows: &[StockRow]) -> HashMap<StockKey, &StockRow> {
+fn index_by_key(rows: &[StockRow]) -> HashMap<StockKey, &StockRow> {
     rows.iter().map(|row| (row.record.key, row)).collect()
 }

@@ -6,29 +6,29 @@ use tokio::sync::oneshot;
 use crate::repository::error::RepositoryError;
 
 /// A batch takes no further question once it has this size.
-const FULL: usize = 1_000;
+const MAX_BATCH_SIZE: usize = 1_000;
 
 /// A question, its size, and its caller.
-type Waiting<Q, A> = (Q, usize, oneshot::Sender<Result<A, RepositoryError>>);
+type QueuedQuery<Q, R> = (Q, usize, oneshot::Sender<Result<R, RepositoryError>>);
 
 /// The way to a task that handles one batch at a time. The task ends when this value is dropped.
 #[derive(Debug)]
-pub(super) struct Batcher<Q, A>(UnboundedSender<Waiting<Q, A>>);
+pub(super) struct Batcher<Q, R>(UnboundedSender<QueuedQuery<Q, R>>);
 
-impl<Q: Send + 'static, A: Send + 'static> Batcher<Q, A> {
+impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
     /// `respond` returns the responses in the order of the questions.
     pub(super) fn new<F>(respond: impl Fn(Vec<Q>) -> F + Send + 'static) -> Self
     where
-        F: Future<Output = Vec<Result<A, RepositoryError>>> + Send,
+        F: Future<Output = Vec<Result<R, RepositoryError>>> + Send,
     {
         let (sender, mut waiting) = unbounded_channel();
         tokio::spawn(async move {
             while let Some(batch) = next_batch(&mut waiting).await {
-                let (questions, callers): (Vec<_>, Vec<_>) = batch
+                let (queries, callers): (Vec<_>, Vec<_>) = batch
                     .into_iter()
-                    .map(|(question, _, caller)| (question, caller))
+                    .map(|(query, _, caller)| (query, caller))
                     .unzip();
-                for (caller, response) in callers.into_iter().zip(respond(questions).await) {
+                for (caller, response) in callers.into_iter().zip(respond(queries).await) {
                     let _ = caller.send(response);
                 }
             }
@@ -37,25 +37,25 @@ impl<Q: Send + 'static, A: Send + 'static> Batcher<Q, A> {
     }
 
     /// Returns the response of a batch that begins after this call.
-    pub(super) async fn ask(&self, question: Q, size: usize) -> Result<A, RepositoryError> {
+    pub(super) async fn submit(&self, query: Q, size: usize) -> Result<R, RepositoryError> {
         let (caller, response) = oneshot::channel();
         // Sending fails only if the task that runs the batches has ended. Ignore that here: the
         // failed send drops `caller`, so the next line returns an error.
-        let _ = self.0.send((question, size, caller));
+        let _ = self.0.send((query, size, caller));
         response.await.map_err(|_| RepositoryError::Overloaded)?
     }
 }
 
 /// Waits for a question, and adds those behind it. Leaves out those whose callers are gone.
-async fn next_batch<Q, A>(
-    waiting: &mut UnboundedReceiver<Waiting<Q, A>>,
-) -> Option<Vec<Waiting<Q, A>>> {
+async fn next_batch<Q, R>(
+    waiting: &mut UnboundedReceiver<QueuedQuery<Q, R>>,
+) -> Option<Vec<QueuedQuery<Q, R>>> {
     let (mut batch, mut total) = (Vec::new(), 0);
-    while batch.is_empty() || (total < FULL && !waiting.is_empty()) {
-        let (question, size, caller) = waiting.recv().await?;
+    while batch.is_empty() || (total < MAX_BATCH_SIZE && !waiting.is_empty()) {
+        let (query, size, caller) = waiting.recv().await?;
         if !caller.is_closed() {
             total += size;
-            batch.push((question, size, caller));
+            batch.push((query, size, caller));
         }
         if waiting.is_empty() {
             // Yield once, so that more callers can join this batch. Callers that got their

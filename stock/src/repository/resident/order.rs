@@ -8,40 +8,40 @@ use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId, Res
 
 /// Where an order is in the stream. Later orders have larger places.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct StreamId {
     pub(super) milliseconds: u64,
-    number: u64,
+    sequence: u64,
 }
 
-impl Place {
+impl StreamId {
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let (milliseconds, number) = text.split_once('-')?;
+        let (milliseconds, sequence) = text.split_once('-')?;
         Some(Self {
             milliseconds: milliseconds.parse().ok()?,
-            number: number.parse().ok()?,
+            sequence: sequence.parse().ok()?,
         })
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for StreamId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.milliseconds, self.number)
+        write!(f, "{}-{}", self.milliseconds, self.sequence)
     }
 }
 
 /// An order of the stream.
 #[derive(Debug, Clone)]
 pub(super) struct PlacedOrder {
-    pub(super) place: Place,
+    pub(super) stream_id: StreamId,
     /// `None` if the entry cannot be read.
     pub(super) request: Option<Request>,
 }
 
 /// Variant, warehouse, quantity, order and expiry of each change.
-type Wire = Vec<(u64, u64, u64, Option<String>, Option<u64>)>;
+type EncodedChanges = Vec<(u64, u64, u64, Option<String>, Option<u64>)>;
 
 /// The text from which [`PlacedOrder::parse`] makes the order again.
-pub(super) fn text(request: &Request) -> String {
+pub(super) fn encode(request: &Request) -> String {
     let change = |change: &Change| {
         (
             change.key.variant_id.get(),
@@ -51,15 +51,15 @@ pub(super) fn text(request: &Request) -> String {
             change.expires_in.map(ExpiresIn::get),
         )
     };
-    let wire: Wire = request.changes.iter().map(change).collect();
-    serde_json::to_string(&wire).unwrap_or_default()
+    let encoded: EncodedChanges = request.changes.iter().map(change).collect();
+    serde_json::to_string(&encoded).unwrap_or_default()
 }
 
 /// The request of an entry of the stream.
-fn request(fields: &HashMap<String, String>) -> Option<Request> {
+fn parse_request(fields: &HashMap<String, String>) -> Option<Request> {
     let mut changes = Vec::with_capacity(1);
-    let wire: Wire = serde_json::from_str(fields.get("order")?).ok()?;
-    for (variant, warehouse, quantity, order, expires_in) in wire {
+    let encoded: EncodedChanges = serde_json::from_str(fields.get("order")?).ok()?;
+    for (variant, warehouse, quantity, order, expires_in) in encoded {
         let key = StockKey::new(variant, warehouse).ok()?;
         let mut change = Change::new(key, Operation::Lock, Quantity::new(quantity).ok()?);
         change.order_id = order.map(OrderId::stored);
@@ -77,13 +77,13 @@ fn request(fields: &HashMap<String, String>) -> Option<Request> {
 
 impl PlacedOrder {
     /// Reads an entry of the stream.
-    pub(super) fn parse(place: Place, fields: &HashMap<String, String>) -> Self {
-        let request = request(fields);
-        Self { place, request }
+    pub(super) fn parse(stream_id: StreamId, fields: &HashMap<String, String>) -> Self {
+        let request = parse_request(fields);
+        Self { stream_id, request }
     }
 
     /// Whether it takes units of one of these records.
-    pub(super) fn concerns(&self, keys: &[StockKey]) -> bool {
+    pub(super) fn touches_any(&self, keys: &[StockKey]) -> bool {
         self.request
             .iter()
             .flat_map(|request| &request.changes)
@@ -110,12 +110,12 @@ mod tests {
         let share = ("product_stock:resident:7:0 42".into(), "5".into());
         let fields = HashMap::from([
             ("request".into(), id),
-            ("order".into(), text(&request)),
+            ("order".into(), encode(&request)),
             share,
         ]);
-        let place = Place::parse("1700000000000-2").unwrap();
-        let read = PlacedOrder::parse(place, &fields);
-        assert!(read.concerns(&[second]) && !read.concerns(&[StockKey::new(7, 1).unwrap()]));
+        let stream_id = StreamId::parse("1700000000000-2").unwrap();
+        let read = PlacedOrder::parse(stream_id, &fields);
+        assert!(read.touches_any(&[second]) && !read.touches_any(&[StockKey::new(7, 1).unwrap()]));
         assert_eq!(
             read.request,
             Some(Request {
@@ -123,13 +123,17 @@ mod tests {
                 ..request
             })
         );
-        assert_eq!(place.to_string(), "1700000000000-2");
-        assert!(PlacedOrder::parse(place, &HashMap::new()).request.is_none());
+        assert_eq!(stream_id.to_string(), "1700000000000-2");
+        assert!(
+            PlacedOrder::parse(stream_id, &HashMap::new())
+                .request
+                .is_none()
+        );
     }
 
     #[test]
     fn redis_stream_ids_are_ordered_numerically_not_as_text() {
-        assert!(Place::parse("9-10").unwrap() > Place::parse("9-9").unwrap());
-        assert!(Place::parse("10-0").unwrap() > Place::parse("9-10").unwrap());
+        assert!(StreamId::parse("9-10").unwrap() > StreamId::parse("9-9").unwrap());
+        assert!(StreamId::parse("10-0").unwrap() > StreamId::parse("9-10").unwrap());
     }
 }

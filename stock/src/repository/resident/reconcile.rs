@@ -48,7 +48,7 @@ impl Resident {
         // If the row is newer, `levels_at` finds the levels of the copy's version in the record's
         // change log.
         let (seen, ordered) = self.redis.snapshot(key).await?;
-        let row = self.row(key).await?;
+        let row = self.read_database_row(key).await?;
         let Some(epoch) = row.resident_epoch else {
             return Ok(None);
         };
@@ -104,6 +104,6 @@ impl Resident {
     ///
     /// [`RepositoryError::ResidentUnavailable`].
     pub async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
-        self.redis.refused().await
+        self.redis.refused_orders().await
     }
 }

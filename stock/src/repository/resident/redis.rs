@@ -18,47 +18,47 @@ use redis::{
 use serde_json::{Value as Json, json};
 
 pub(super) use self::row::CachedRow;
-pub(super) use self::take::{NewOrder, Share, Taken};
+pub(super) use self::take::{NewOrder, RecordShare, TakeResult};
 
 use self::connection::Connector;
-use self::row::{EXTRA, LEAVING};
-use super::order::{Place, PlacedOrder};
+use self::row::{RELEASING_RUN_ID, RESIDENCE_FIELDS};
+use super::order::{PlacedOrder, StreamId};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::repository::error::RepositoryError;
 
 /// The stream of orders that the database does not have yet.
-pub(super) const ORDERS: &str = "product_stock:resident:orders";
+pub(super) const ORDERS_STREAM_KEY: &str = "product_stock:resident:orders";
 
 /// The stream of orders that the database has rejected.
-pub(super) const REFUSED: &str = "product_stock:resident:refused";
+pub(super) const REFUSED_STREAM_KEY: &str = "product_stock:resident:refused";
 
 /// The ids of the newest requests, by their time.
-pub(super) const REQUESTS: &str = "product_stock:resident:requests";
+pub(super) const REQUEST_IDS_KEY: &str = "product_stock:resident:requests";
 
 /// How long the mark of a record lasts unless it is renewed. If the instance dies, the record can
 /// be loaded again after this time.
-pub(super) const MARK_MS: u64 = 2_000;
+pub(super) const RELEASE_MARK_TTL_MS: u64 = 2_000;
 
 /// The Redis of resident records.
 #[derive(Debug)]
 pub(super) struct ResidentRedis {
     connector: Connector,
     /// The most orders that the stream may contain.
-    pub(super) most_orders: u64,
+    pub(super) max_backlog: u64,
     /// Whether the server has rejected a command for lack of memory.
     was_full: AtomicBool,
 }
 
 /// An order that can leave the stream, with the reason if the database has rejected it.
-pub(super) type Settled = (Place, Option<String>);
+pub(super) type SettledOrder = (StreamId, Option<String>);
 
 /// What waits in the stream.
 #[derive(Debug)]
-pub(super) struct Pending {
+pub(super) struct PendingOrders {
     /// The place of the newest order.
-    pub(super) newest: Option<Place>,
+    pub(super) newest: Option<StreamId>,
     /// The records that have orders there.
     pub(super) keys: Vec<StockKey>,
     /// The records whose count Redis does not have. They are not resident, or the count is lost.
@@ -78,31 +78,34 @@ pub struct RefusedOrder {
 
 impl ResidentRedis {
     /// Connects when it is first used.
-    pub(super) fn new(redis: ConnectionInfo, database: Option<String>, most_orders: u64) -> Self {
+    pub(super) fn new(redis: ConnectionInfo, database: Option<String>, max_backlog: u64) -> Self {
         Self {
             connector: Connector::new(redis, database),
-            most_orders,
+            max_backlog,
             was_full: AtomicBool::new(false),
         }
     }
 
     /// Runs commands. `work` gets the connection and the `run_id` of the server.
-    pub(super) async fn run<T>(
+    pub(super) async fn with_connection<T>(
         &self,
         work: impl AsyncFnOnce(&mut MultiplexedConnection, &str) -> RedisResult<T>,
     ) -> Result<T, RepositoryError> {
-        let mut connection = self.connector.get().await.map_err(unavailable)?;
+        let mut connection = self.connector.get().await.map_err(unavailable_error)?;
         let outcome = work(&mut connection.link.commands, &connection.run_id).await;
         outcome.map_err(|error| {
-            connection.report(&error);
+            connection.report_error(&error);
             self.was_full
                 .fetch_or(is_out_of_memory(&error), Ordering::Relaxed);
-            unavailable(error)
+            unavailable_error(error)
         })
     }
 
-    pub(super) async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, RepositoryError> {
-        self.run(async |commands, _| command.query_async(commands).await)
+    pub(super) async fn query<T: FromRedisValue>(
+        &self,
+        command: &Cmd,
+    ) -> Result<T, RepositoryError> {
+        self.with_connection(async |commands, _| command.query_async(commands).await)
             .await
     }
 
@@ -116,12 +119,12 @@ impl ResidentRedis {
         let script = Script::new(script);
         let mut call = script.key(keys);
         call.arg(arguments);
-        self.run(async |commands, _| call.invoke_async(commands).await)
+        self.with_connection(async |commands, _| call.invoke_async(commands).await)
             .await
     }
 
     /// Whether the server has rejected a command for lack of memory since the last call.
-    pub(super) fn was_full(&self) -> bool {
+    pub(super) fn take_was_full(&self) -> bool {
         self.was_full.swap(false, Ordering::Relaxed)
     }
 
@@ -130,18 +133,21 @@ impl ResidentRedis {
         // Probe with a write that changes nothing: `XX` only updates existing members, and no
         // request has an empty id.
         let mut probe = redis::cmd("ZADD");
-        probe.arg(REQUESTS).arg(&["XX", "0", ""]);
-        match self.ask::<()>(&probe).await {
+        probe.arg(REQUEST_IDS_KEY).arg(&["XX", "0", ""]);
+        match self.query::<()>(&probe).await {
             Err(RepositoryError::ResidentUnavailable { source }) => is_out_of_memory(&source),
             _ => false,
         }
     }
 
     /// Reads the state of a record.
-    pub(super) async fn read(&self, key: StockKey) -> Result<CachedRow, RepositoryError> {
+    pub(super) async fn read_row(&self, key: StockKey) -> Result<CachedRow, RepositoryError> {
         let mut command = redis::cmd("HMGET");
-        command.arg(hash(key)).arg(&EXTRA).arg(&FIELDS);
-        self.run(async |commands, run_id| {
+        command
+            .arg(hash_key(key))
+            .arg(&RESIDENCE_FIELDS)
+            .arg(&FIELDS);
+        self.with_connection(async |commands, run_id| {
             Ok(CachedRow::parse(
                 key,
                 run_id,
@@ -157,12 +163,14 @@ impl ResidentRedis {
         key: StockKey,
     ) -> Result<(CachedRow, u64), RepositoryError> {
         let script = Script::new(include_str!("snapshot.lua"));
-        let mut call = script.key(hash(key));
-        call.key(ORDERS).arg(&EXTRA).arg(&FIELDS);
-        self.run(async |commands, run_id| {
-            let (fields, orders): (Vec<_>, Vec<Entry>) = call.invoke_async(commands).await?;
+        let mut call = script.key(hash_key(key));
+        call.key(ORDERS_STREAM_KEY)
+            .arg(&RESIDENCE_FIELDS)
+            .arg(&FIELDS);
+        self.with_connection(async |commands, run_id| {
+            let (fields, orders): (Vec<_>, Vec<StreamEntry>) = call.invoke_async(commands).await?;
             let row = CachedRow::parse(key, run_id, &fields);
-            let share = format!("{} {}", hash(key), row.epoch.unwrap_or_default());
+            let share = format!("{} {}", hash_key(key), row.epoch.unwrap_or_default());
             let units = orders
                 .iter()
                 .filter_map(|(_, fields)| fields.get(&share)?.parse::<u64>().ok())
@@ -173,20 +181,24 @@ impl ResidentRedis {
     }
 
     /// What waits in the stream for these records.
-    pub(super) async fn pending(&self, keys: &[StockKey]) -> Result<Pending, RepositoryError> {
+    pub(super) async fn pending_orders(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<PendingOrders, RepositoryError> {
         let mut all = redis::pipe();
-        all.cmd("XREVRANGE").arg((ORDERS, "+", "-", "COUNT", 1));
+        all.cmd("XREVRANGE")
+            .arg((ORDERS_STREAM_KEY, "+", "-", "COUNT", 1));
         for key in keys {
-            all.cmd("HGET").arg(hash(*key)).arg("pending");
+            all.cmd("HGET").arg(hash_key(*key)).arg("pending");
         }
         let responses: Vec<Value> = self
-            .run(async |commands, _| all.query_async(commands).await)
+            .with_connection(async |commands, _| all.query_async(commands).await)
             .await?;
         let newest = responses
             .first()
-            .and_then(|value| redis::from_redis_value_ref::<Vec<Entry>>(value).ok());
-        let mut pending = Pending {
-            newest: newest.and_then(|entries| Place::parse(&entries.first()?.0)),
+            .and_then(|value| redis::from_redis_value_ref::<Vec<StreamEntry>>(value).ok());
+        let mut pending = PendingOrders {
+            newest: newest.and_then(|entries| StreamId::parse(&entries.first()?.0)),
             keys: Vec::new(),
             uncounted: Vec::new(),
         };
@@ -202,27 +214,36 @@ impl ResidentRedis {
 
     /// How many orders the stream contains.
     pub(super) async fn backlog(&self) -> Result<u64, RepositoryError> {
-        self.ask(redis::cmd("XLEN").arg(ORDERS)).await
+        self.query(redis::cmd("XLEN").arg(ORDERS_STREAM_KEY)).await
     }
 
     /// The oldest orders of the stream.
-    pub(super) async fn orders(&self, most: usize) -> Result<Vec<PlacedOrder>, RepositoryError> {
-        let entries = self.range((ORDERS, "-", "+", "COUNT", most)).await?;
-        let order =
-            |(place, fields): &Entry| Some(PlacedOrder::parse(Place::parse(place)?, fields));
+    pub(super) async fn oldest_orders(
+        &self,
+        limit: usize,
+    ) -> Result<Vec<PlacedOrder>, RepositoryError> {
+        let entries = self
+            .xrange((ORDERS_STREAM_KEY, "-", "+", "COUNT", limit))
+            .await?;
+        let order = |(stream_id, fields): &StreamEntry| {
+            Some(PlacedOrder::parse(StreamId::parse(stream_id)?, fields))
+        };
         Ok(entries.iter().filter_map(order).collect())
     }
 
     /// Whether the stream has an order at this place.
-    pub(super) async fn has_order(&self, place: Place) -> Result<bool, RepositoryError> {
-        let place = place.to_string();
-        Ok(!self.range((ORDERS, &place, &place)).await?.is_empty())
+    pub(super) async fn has_order(&self, stream_id: StreamId) -> Result<bool, RepositoryError> {
+        let stream_id = stream_id.to_string();
+        Ok(!self
+            .xrange((ORDERS_STREAM_KEY, &stream_id, &stream_id))
+            .await?
+            .is_empty())
     }
 
     /// The orders that the database has rejected.
-    pub(super) async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
-        let entries = self.range((REFUSED, "-", "+")).await?;
-        let read = |(_, mut fields): Entry| {
+    pub(super) async fn refused_orders(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
+        let entries = self.xrange((REFUSED_STREAM_KEY, "-", "+")).await?;
+        let read = |(_, mut fields): StreamEntry| {
             let mut field = |name| fields.remove(name).unwrap_or_default();
             RefusedOrder {
                 request_id: field("request"),
@@ -233,52 +254,61 @@ impl ResidentRedis {
         Ok(entries.into_iter().map(read).collect())
     }
 
-    async fn range(&self, arguments: impl ToRedisArgs) -> Result<Vec<Entry>, RepositoryError> {
-        self.ask(redis::cmd("XRANGE").arg(arguments)).await
+    async fn xrange(
+        &self,
+        arguments: impl ToRedisArgs,
+    ) -> Result<Vec<StreamEntry>, RepositoryError> {
+        self.query(redis::cmd("XRANGE").arg(arguments)).await
     }
 
     /// Replaces older rows in Redis, and removes orders from the stream, which are given in its
     /// order. Tells instances that have copies of these records.
-    pub(super) async fn sync(
+    pub(super) async fn sync_after_write(
         &self,
         rows: &[StockRecord],
-        orders: &[Settled],
+        orders: &[SettledOrder],
     ) -> Result<(), RepositoryError> {
         let mut rows = rows.to_vec();
         rows.sort_unstable_by_key(|record| (record.key, Reverse(record.version)));
         rows.dedup_by_key(|record| record.key);
         let row = |record: &StockRecord| {
             // Send the numbers as text, because Lua would round large ids.
-            let fields = record::fields(record).map(|(name, it)| [name.to_owned(), it.to_string()]);
-            json!([hash(record.key), record.version, fields.as_flattened()])
+            let fields =
+                record::fields(record).map(|(name, value)| [name.to_owned(), value.to_string()]);
+            json!([hash_key(record.key), record.version, fields.as_flattened()])
         };
         let hint = |record: &StockRecord| Hint::Changed(record.key, record.version).to_string();
-        let reason = |(place, reason): &Settled| Some((place.to_string(), reason.clone()?));
+        let reason =
+            |(stream_id, reason): &SettledOrder| Some((stream_id.to_string(), reason.clone()?));
         let arguments = (
             Json::from_iter(rows.iter().map(row)).to_string(),
             channel(self.connector.db()),
             Json::from_iter(rows.iter().map(hint)).to_string(),
             json!(HashMap::<_, _>::from_iter(orders.iter().filter_map(reason))).to_string(),
-            Vec::from_iter(orders.iter().map(|(place, _)| place.to_string())),
+            Vec::from_iter(orders.iter().map(|(stream_id, _)| stream_id.to_string())),
         );
-        self.eval(include_str!("sync.lua"), (ORDERS, REFUSED), arguments)
-            .await
+        self.eval(
+            include_str!("sync.lua"),
+            (ORDERS_STREAM_KEY, REFUSED_STREAM_KEY),
+            arguments,
+        )
+        .await
     }
 
     /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more, or
     /// the record is marked.
-    pub(super) async fn load(
+    pub(super) async fn load_record(
         &self,
         record: &StockRecord,
         epoch: u64,
         seen: Option<u64>,
     ) -> Result<bool, RepositoryError> {
         let script = Script::new(include_str!("load.lua"));
-        let mut call = script.key(hash(record.key));
+        let mut call = script.key(hash_key(record.key));
         call.arg(seen.map(|epoch| epoch.to_string()).unwrap_or_default());
-        call.arg(LEAVING);
+        call.arg(RELEASING_RUN_ID);
         call.arg(("epoch", epoch, "pending", 0, &record::fields(record)[..]));
-        self.run(async |commands, run_id| {
+        self.with_connection(async |commands, run_id| {
             call.arg("run_id").arg(run_id).invoke_async(commands).await
         })
         .await
@@ -286,12 +316,18 @@ impl ResidentRedis {
 
     /// Marks records that are about to be released, or renews their marks. Their present epochs
     /// never take orders again. Returns these epochs.
-    pub(super) async fn mark(
+    pub(super) async fn mark_for_release(
         &self,
         keys: &[StockKey],
     ) -> Result<HashMap<StockKey, u64>, RepositoryError> {
         let script = include_str!("close.lua");
-        let epochs: Vec<Option<u64>> = self.eval(script, hashes(keys), (LEAVING, MARK_MS)).await?;
+        let epochs: Vec<Option<u64>> = self
+            .eval(
+                script,
+                hash_keys(keys),
+                (RELEASING_RUN_ID, RELEASE_MARK_TTL_MS),
+            )
+            .await?;
         let epochs = keys.iter().zip(epochs);
         Ok(epochs
             .filter_map(|(key, epoch)| Some((*key, epoch?)))
@@ -300,31 +336,35 @@ impl ResidentRedis {
 
     /// Removes the marks of records, and the hashes whose epochs have `ended`. Orders stay in the
     /// stream.
-    pub(super) async fn unmark(
+    pub(super) async fn remove_release_marks(
         &self,
         keys: &[StockKey],
         ended: &HashMap<StockKey, u64>,
     ) -> Result<(), RepositoryError> {
         let epoch = |key| ended.get(key).map(u64::to_string).unwrap_or_default();
         let epochs: Vec<_> = keys.iter().map(epoch).collect();
-        self.eval(include_str!("unmark.lua"), hashes(keys), (LEAVING, epochs))
-            .await
+        self.eval(
+            include_str!("unmark.lua"),
+            hash_keys(keys),
+            (RELEASING_RUN_ID, epochs),
+        )
+        .await
     }
 }
 
 /// An entry of a stream.
-pub(super) type Entry = (String, HashMap<String, String>);
+pub(super) type StreamEntry = (String, HashMap<String, String>);
 
 /// The hash of a record.
-fn hash(key: StockKey) -> String {
+fn hash_key(key: StockKey) -> String {
     format!(
         "product_stock:resident:{}:{}",
         key.variant_id, key.warehouse_id
     )
 }
 
-fn hashes(keys: &[StockKey]) -> Vec<String> {
-    keys.iter().copied().map(hash).collect()
+fn hash_keys(keys: &[StockKey]) -> Vec<String> {
+    keys.iter().copied().map(hash_key).collect()
 }
 
 /// In an error of a script, Redis 6 has the code OOM only somewhere in the text.
@@ -332,6 +372,6 @@ fn is_out_of_memory(error: &RedisError) -> bool {
     error.to_string().contains("when used memory >")
 }
 
-pub(super) fn unavailable(error: RedisError) -> RepositoryError {
+pub(super) fn unavailable_error(error: RedisError) -> RepositoryError {
     RepositoryError::ResidentUnavailable { source: error }
 }

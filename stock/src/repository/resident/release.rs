@@ -11,8 +11,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use super::Resident;
-use super::redis::MARK_MS;
-use super::residence::{WRITE_BACK, warn_if_lost};
+use super::redis::RELEASE_MARK_TTL_MS;
+use super::residence::{WRITE_BACK_TIMEOUT, warn_if_lost};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::repository::StockRepository as _;
@@ -20,7 +20,7 @@ use crate::repository::error::RepositoryError;
 use crate::store::PageSize;
 
 /// The pause between two renewals of marks.
-const RENEWAL: Duration = Duration::from_millis(MARK_MS / 4);
+const MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MARK_TTL_MS / 4);
 
 impl Resident {
     /// Ends a record's residence: its orders are written, and every repository may change it again.
@@ -34,7 +34,7 @@ impl Resident {
     ///
     /// A dropped future may leave the record closed for two seconds.
     pub async fn release(&self, key: StockKey) -> Result<bool, RepositoryError> {
-        let was_resident = self.row(key).await?.resident_epoch.is_some();
+        let was_resident = self.read_database_row(key).await?.resident_epoch.is_some();
         self.while_released(&[key], async { Ok::<_, RepositoryError>(()) })
             .await?;
         Ok(was_resident)
@@ -67,10 +67,10 @@ impl Resident {
     /// Whether the record is resident in another Redis than this one, or this one has lost it.
     /// Orders that wait there would be lost by a release.
     pub(crate) async fn is_elsewhere(&self, key: StockKey) -> Result<bool, RepositoryError> {
-        let Some(epoch) = self.row(key).await?.resident_epoch else {
+        let Some(epoch) = self.read_database_row(key).await?.resident_epoch else {
             return Ok(false);
         };
-        Ok(self.redis.read(key).await?.epoch != Some(epoch))
+        Ok(self.redis.read_row(key).await?.epoch != Some(epoch))
     }
 
     /// Ends the residence of these records, and does the work before a buyer can make one of them
@@ -88,7 +88,7 @@ impl Resident {
         }
         let mut ended = HashMap::new();
         let marked_work = async {
-            self.redis.mark(keys).await?;
+            self.redis.mark_for_release(keys).await?;
             ended = self.end_residence(keys).await?;
             work.await
         };
@@ -97,17 +97,17 @@ impl Resident {
             never = self.renew_marks(keys) => match never {},
         };
         // Ignore a failure to remove the marks, because they expire by themselves.
-        let _ = self.redis.unmark(keys, &ended).await;
+        let _ = self.redis.remove_release_marks(keys, &ended).await;
         outcome
     }
 
     async fn renew_marks(&self, keys: &[StockKey]) -> Infallible {
         loop {
-            tokio::time::sleep(RENEWAL).await;
+            tokio::time::sleep(MARK_RENEWAL_INTERVAL).await;
             // Ignore a failed renewal. The mark may expire, and an order may move the record back
             // into Redis. That is safe: the database rejects the caller's change to such a record,
             // and the request is retried.
-            let _ = self.redis.mark(keys).await;
+            let _ = self.redis.mark_for_release(keys).await;
         }
     }
 
@@ -125,7 +125,7 @@ impl Resident {
         // NOTE: mark the records in Redis again after reading the rows, which stops new orders for
         // them. The caller has marked them already, but another request may have removed that mark.
         // Redis must accept no order while the database takes a record back.
-        let epochs = self.redis.mark(&keys).await?;
+        let epochs = self.redis.mark_for_release(&keys).await?;
         for key in &keys {
             self.residences.epochs.invalidate(key);
         }
@@ -135,11 +135,15 @@ impl Resident {
         // these records have unwritten orders, so wait only for them. Otherwise wait for the orders
         // of all records (`&[]`).
         if rows.iter().all(|row| in_redis(row) == row.resident_epoch) {
-            self.sync.written(&keys, WRITE_BACK).await?;
+            self.sync
+                .wait_until_written(&keys, WRITE_BACK_TIMEOUT)
+                .await?;
         } else {
-            self.sync.written(&[], WRITE_BACK).await?;
+            self.sync
+                .wait_until_written(&[], WRITE_BACK_TIMEOUT)
+                .await?;
         }
-        self.change_rows(&rows, None).await?;
+        self.set_residence(&rows, None).await?;
         for row in &rows {
             warn_if_lost(row, in_redis(row));
         }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::redis::{CachedRow, NewOrder, Share, Taken};
+use super::redis::{CachedRow, NewOrder, RecordShare, TakeResult};
 use super::request_ids::IdUse;
 use super::route::Route;
 use super::{Resident, order};
@@ -20,31 +20,33 @@ use crate::store::conflict::Cause;
 use crate::store::{Store, StoreError};
 
 /// The pause before another attempt.
-const PAUSE: Duration = Duration::from_millis(5);
+const RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// How long an order that finds too few units waits until pending orders are written.
-const REJECTION_WAIT: Duration = Duration::from_secs(1);
+const SHORTAGE_WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a new order waits for the search of the log. Redis takes orders without the database,
 /// too.
-const SEARCH: Duration = Duration::from_secs(2);
+const LOG_SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Resident {
     /// Applies a request, and tries again after temporary errors.
     pub(super) async fn run_with_retries(&self, request: &Request) -> JobResult {
         request.check()?;
-        let until = Instant::now() + self.patience;
-        let mut lost = None;
+        let deadline = Instant::now() + self.retry_timeout;
+        let mut lost_response = None;
         loop {
-            let error = match self.attempt(request).await {
+            let error = match self.run_once(request).await {
                 Ok(mut answer) => {
-                    answer.replayed &= lost.is_none();
+                    answer.replayed &= lost_response.is_none();
                     return Ok(answer);
                 }
-                Err(failure) if is_decision(&failure.clone().into_error()) => return Err(failure),
-                Err(failure) => failure.into_error(),
+                Err(job_error) if is_final_rejection(&job_error.clone().into_error()) => {
+                    return Err(job_error);
+                }
+                Err(job_error) => job_error.into_error(),
             };
-            let passes = match &error {
+            let is_transient = match &error {
                 RepositoryError::ResidentUnavailable { .. } | RepositoryError::Rejected(_) => true,
                 error => matches!(error, RepositoryError::Store(StoreError::Conflict(_))),
             };
@@ -52,22 +54,24 @@ impl Resident {
             // error in `lost`, and retry until the deadline, whatever errors follow. Only a success
             // or a rejection shows what happened.
             match error {
-                error @ RepositoryError::ResidentUnknown { .. } => lost = Some(error),
-                error if lost.is_none() && (!passes || Instant::now() >= until) => {
+                error @ RepositoryError::ResidentUnknown { .. } => lost_response = Some(error),
+                error
+                    if lost_response.is_none() && (!is_transient || Instant::now() >= deadline) =>
+                {
                     return Err(error.into());
                 }
                 _ => {}
             }
-            if Instant::now() >= until
-                && let Some(error) = lost
+            if Instant::now() >= deadline
+                && let Some(error) = lost_response
             {
                 return Err(error.into());
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    async fn attempt(&self, request: &Request) -> JobResult {
+    async fn run_once(&self, request: &Request) -> JobResult {
         let id = &request.request_id;
         // A request that runs in the database first claims its id in Redis, so that no order can
         // use the same id meanwhile. A request that unlocks an expired hold skips the claim,
@@ -76,39 +80,39 @@ impl Resident {
             .changes
             .iter()
             .any(|change| change.ended_at.is_some());
-        match Route::of(request, self.store()).await? {
-            Route::Redis => self.order(request).await,
-            Route::Database if is_expiry => self.change(request).await,
-            Route::Database => self.with_claim(id, self.change(request)).await,
-            Route::Released => self.with_claim(id, self.change_released(request)).await,
-            Route::Logged => self.replay_from_log(request).await,
+        match Route::choose(request, self.store()).await? {
+            Route::Redis => self.place_order(request).await,
+            Route::Database if is_expiry => self.apply_in_database(request).await,
+            Route::Database => self.with_claim(id, self.apply_in_database(request)).await,
+            Route::ReleaseFirst => self.with_claim(id, self.release_and_apply(request)).await,
+            Route::Replay => self.replay_from_log(request).await,
         }
     }
 
     /// Applies a request in the database, while no order can take its id.
     async fn with_claim(&self, id: &RequestId, work: impl Future<Output = JobResult>) -> JobResult {
         let claim = loop {
-            match self.redis.claim(id).await? {
+            match self.redis.claim_id(id).await? {
                 Some(claim) => break claim,
                 // The claim failed, because an order that waits in Redis has the same id. Wait
                 // until that order is written to the database, and claim again. The database then
                 // finds the id in its log, and rejects this request.
-                None => self.settle(self.patience).await?,
+                None => self.settle(self.retry_timeout).await?,
             }
         };
-        let outcome = work.await;
+        let result = work.await;
         let may_be_logged = [Code::OutcomeUnknown, Code::RequestConflict];
-        if let Err(failure) = &outcome
-            && !may_be_logged.contains(&failure.clone().into_error().code())
+        if let Err(job_error) = &result
+            && !may_be_logged.contains(&job_error.clone().into_error().code())
         {
             // Ignore a failure to give the id back, because the claim expires by itself.
-            let _ = self.redis.unclaim(id, claim).await;
+            let _ = self.redis.unclaim_id(id, claim).await;
         }
-        outcome
+        result
     }
 
     /// Places an order in Redis.
-    async fn order(&self, request: &Request) -> JobResult {
+    async fn place_order(&self, request: &Request) -> JobResult {
         // If a record was recently sold out, first ask Redis whether it still is. The empty text
         // makes `take` check the stock without placing the order. This saves a database query for
         // each buyer of a sold-out record: `reject` checks whether the request is a retry, so the
@@ -116,30 +120,37 @@ impl Resident {
         if request
             .changes
             .iter()
-            .any(|change| self.residences.was_short(change.key))
+            .any(|change| self.residences.was_recently_short(change.key))
         {
-            let shares = self.shares(request).await?;
-            if let Taken::Short(rows) = self.take(request, &shares, String::new()).await?
-                && !self.refresh(&shares, &rows).await?
+            let shares = self.record_shares(request).await?;
+            if let TakeResult::TooFewUnits(rows) =
+                self.send_to_redis(request, &shares, String::new()).await?
+                && !self.refresh_short_records(&shares, &rows).await?
             {
-                return self.reject(request, &rows).await;
+                return self.reject_or_replay(request, &rows).await;
             }
         }
         // Before placing the order, look up its id in the database's log to see whether it is a
         // retry. Redis checks ids too, but it may have lost some, and it never sees requests that
         // bypass it.
-        if let Ok(Ok(true)) = tokio::time::timeout(SEARCH, self.is_logged(request)).await {
+        if let Ok(Ok(true)) =
+            tokio::time::timeout(LOG_SEARCH_TIMEOUT, self.is_logged(request)).await
+        {
             return self.replay_from_log(request).await;
         }
-        let shares = self.shares(request).await?;
-        let mut taken = self.take(request, &shares, order::text(request)).await?;
-        if let Taken::Short(rows) = &taken
-            && self.refresh(&shares, rows).await?
+        let shares = self.record_shares(request).await?;
+        let mut taken = self
+            .send_to_redis(request, &shares, order::encode(request))
+            .await?;
+        if let TakeResult::TooFewUnits(rows) = &taken
+            && self.refresh_short_records(&shares, rows).await?
         {
-            taken = self.take(request, &shares, order::text(request)).await?;
+            taken = self
+                .send_to_redis(request, &shares, order::encode(request))
+                .await?;
         }
         match taken {
-            Taken::Placed(rows) => {
+            TakeResult::Placed(rows) => {
                 self.sync.notify();
                 let records = records_after(request, &rows)?;
                 Ok(Answer {
@@ -149,52 +160,58 @@ impl Resident {
                 }
                 .into())
             }
-            Taken::Short(rows) => self.reject(request, &rows).await,
-            Taken::Known => self.first_response(request).await,
-            Taken::Unusable => {
+            TakeResult::TooFewUnits(rows) => self.reject_or_replay(request, &rows).await,
+            TakeResult::KnownId => self.handle_known_id(request).await,
+            TakeResult::NeedsLoad => {
                 shares
                     .iter()
                     .for_each(|share| self.residences.epochs.invalidate(&share.key));
-                Err(again().into())
+                Err(residence_changed_error().into())
             }
-            Taken::Full => Err(RepositoryError::Overloaded.into()),
+            TakeResult::StreamFull => Err(RepositoryError::Overloaded.into()),
         }
     }
 
-    async fn shares(&self, request: &Request) -> Result<Vec<Share>, RepositoryError> {
+    async fn record_shares(&self, request: &Request) -> Result<Vec<RecordShare>, RepositoryError> {
         let mut shares = Vec::with_capacity(1);
         for key in request.keys() {
             let changes = request.changes.iter().filter(|change| change.key == key);
             let units = changes.map(|change| change.quantity.get()).sum();
-            let epoch = self.epoch(key).await?;
-            shares.push(Share { key, epoch, units });
+            let epoch = self.ensure_resident(key).await?;
+            shares.push(RecordShare { key, epoch, units });
         }
         Ok(shares)
     }
 
-    async fn take(
+    async fn send_to_redis(
         &self,
         request: &Request,
-        shares: &[Share],
+        shares: &[RecordShare],
         text: String,
-    ) -> Result<Taken, RepositoryError> {
+    ) -> Result<TakeResult, RepositoryError> {
         let (id, size, shares) = (request.request_id.clone(), shares.len(), shares.to_vec());
-        self.orders.ask(NewOrder { id, text, shares }, size).await
+        self.order_batcher
+            .submit(NewOrder { id, text, shares }, size)
+            .await
     }
 
     /// Rejects an order for which these rows have too few units, unless this very order has them.
-    async fn reject(&self, request: &Request, rows: &[CachedRow]) -> JobResult {
+    async fn reject_or_replay(&self, request: &Request, rows: &[CachedRow]) -> JobResult {
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
         }
-        records_after(request, rows).and(Err(again().into()))
+        records_after(request, rows).and(Err(residence_changed_error().into()))
     }
 
     /// Makes sure that Redis knows all units of records that have too few. False if Redis has the
     /// newest rows already.
-    async fn refresh(&self, shares: &[Share], rows: &[CachedRow]) -> Result<bool, RepositoryError> {
-        let has_too_few = |(share, row): &(&Share, &CachedRow)| {
-            row.promised()
+    async fn refresh_short_records(
+        &self,
+        shares: &[RecordShare],
+        rows: &[CachedRow],
+    ) -> Result<bool, RepositoryError> {
+        let has_too_few = |(share, row): &(&RecordShare, &CachedRow)| {
+            row.with_pending_locked()
                 .is_none_or(|record| record.levels.available() < share.units)
         };
         let short: Vec<_> = shares.iter().zip(rows).filter(has_too_few).collect();
@@ -204,40 +221,44 @@ impl Resident {
             // seen written. Such an order can be subtracted twice for a moment: in the row from the
             // database, and in `pending`. So wait until these orders are written, and let the
             // caller try again.
-            return Ok(self.sync.written(&keys, REJECTION_WAIT).await.is_ok());
+            return Ok(self
+                .sync
+                .wait_until_written(&keys, SHORTAGE_WRITE_BACK_TIMEOUT)
+                .await
+                .is_ok());
         }
-        keys.retain(|key| self.residences.may_refresh(*key));
+        keys.retain(|key| self.residences.try_start_refresh(*key));
         if keys.is_empty() {
             return Ok(false);
         }
         let rows = self.store().read_many(&keys).await?;
         self.redis
-            .sync(&rows.iter().map(|row| row.record).collect::<Vec<_>>(), &[])
+            .sync_after_write(&rows.iter().map(|row| row.record).collect::<Vec<_>>(), &[])
             .await?;
         Ok(true)
     }
 
     /// The response to an order whose id Redis knows. Frees the id if its request was rejected.
-    async fn first_response(&self, request: &Request) -> JobResult {
+    async fn handle_known_id(&self, request: &Request) -> JobResult {
         let id = &request.request_id;
         // NOTE: ask Redis about the id before searching the database's log. An order moves from
         // Redis to the log. If the log were read first, an order that moves between the two reads
         // would be found in neither place.
         let id_use = self.redis.id_use(id).await?;
         if id_use == IdUse::Waiting {
-            self.settle(self.patience).await?;
+            self.settle(self.retry_timeout).await?;
         }
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
         }
         if let IdUse::Idle { score } = id_use {
-            self.redis.forget(id, score).await?;
+            self.redis.forget_id(id, score).await?;
         }
         Err(Cause::IdInUse.into())
     }
 
     async fn is_logged(&self, request: &Request) -> Result<bool, RepositoryError> {
-        self.log.ask(request.request_id.clone(), 1).await
+        self.log_lookups.submit(request.request_id.clone(), 1).await
     }
 
     /// The first response to a request that the log has, or a conflict. Changes no resident record.
@@ -246,20 +267,22 @@ impl Resident {
             resident_access: ResidentAccess::InEpochs(Vec::new()),
             ..request.clone()
         };
-        self.writer.run(Job::new(request)).await
+        self.db_repository.run(Job::new(request)).await
     }
 
     /// Changes records in the database, and tells Redis.
-    async fn change(&self, request: &Request) -> JobResult {
-        self.sync.written(&request.keys(), self.patience).await?;
+    async fn apply_in_database(&self, request: &Request) -> JobResult {
+        self.sync
+            .wait_until_written(&request.keys(), self.retry_timeout)
+            .await?;
         let answer = self
-            .writer
+            .db_repository
             .run(Job::new(Request {
                 resident_access: ResidentAccess::AnyEpoch,
                 ..request.clone()
             }))
             .await?;
-        if let Err(error) = self.redis.sync(&answer.records, &[]).await {
+        if let Err(error) = self.redis.sync_after_write(&answer.records, &[]).await {
             // The change is committed, and only the copy in Redis is outdated. So just log the
             // failure. The copy is refreshed from the database when it has too few units for an
             // order.
@@ -272,9 +295,9 @@ impl Resident {
     }
 
     /// Ends the residence of records and changes them in the database.
-    async fn change_released(&self, request: &Request) -> JobResult {
+    async fn release_and_apply(&self, request: &Request) -> JobResult {
         let keys = request.keys();
-        let change = async { self.writer.run(Job::new(request.clone())).await };
+        let change = async { self.db_repository.run(Job::new(request.clone())).await };
         // Box this large future. Otherwise the future of every request would reserve room for it.
         Box::pin(self.while_released(&keys, change)).await
     }
@@ -296,10 +319,13 @@ pub(super) async fn are_logged(
 
 /// The records after each change of an order, from the records before it, which are sorted by key.
 fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, JobError> {
-    let mut records: Vec<_> = rows.iter().filter_map(CachedRow::promised).collect();
+    let mut records: Vec<_> = rows
+        .iter()
+        .filter_map(CachedRow::with_pending_locked)
+        .collect();
     let changes = request.changes.iter().enumerate().map(|(index, change)| {
         let found = records.binary_search_by_key(&change.key, |record| record.key);
-        let record = &mut records[found.map_err(|_| again())?];
+        let record = &mut records[found.map_err(|_| residence_changed_error())?];
         let levels = record.levels.apply(change.operation, change.quantity);
         record.levels = levels.map_err(|reason| {
             let rejection = Rejection::refused(change.key, reason);
@@ -311,7 +337,7 @@ fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecor
 }
 
 /// Whether the request was checked and rejected. Then no earlier attempt has applied it either.
-pub(super) fn is_decision(error: &RepositoryError) -> bool {
+pub(super) fn is_final_rejection(error: &RepositoryError) -> bool {
     match error {
         RepositoryError::Rejected(error) => !matches!(error, Rejection::Resident { .. }),
         error => matches!(error, RepositoryError::Invalid(_)),
@@ -319,6 +345,6 @@ pub(super) fn is_decision(error: &RepositoryError) -> bool {
 }
 
 /// A record is being loaded or released.
-fn again() -> RepositoryError {
+fn residence_changed_error() -> RepositoryError {
     Cause::ResidenceChanged.into()
 }

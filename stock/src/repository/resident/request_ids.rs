@@ -5,12 +5,12 @@
 
 use redis::{FromRedisValue, ToRedisArgs};
 
-use super::redis::{ORDERS, REQUESTS, ResidentRedis};
+use super::redis::{ORDERS_STREAM_KEY, REQUEST_IDS_KEY, ResidentRedis};
 use crate::domain::request::RequestId;
 use crate::repository::error::RepositoryError;
 
 /// The score of an id that Redis does not know.
-const UNKNOWN: u64 = 0;
+const UNKNOWN_ID_SCORE: u64 = 0;
 
 /// What uses a request id now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(super) enum IdUse {
 
 /// Keeps orders from using a request id. It ends by itself after a minute.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Claim {
+pub(super) struct IdClaim {
     score_before: u64,
     score: u64,
 }
@@ -33,7 +33,7 @@ pub(super) struct Claim {
 impl ResidentRedis {
     /// What uses this id now.
     pub(super) async fn id_use(&self, id: &RequestId) -> Result<IdUse, RepositoryError> {
-        let (word, score): (String, u64) = self.call_on_ids(("look", id.as_str())).await?;
+        let (word, score): (String, u64) = self.eval_ids_script(("look", id.as_str())).await?;
         Ok(match word.as_str() {
             "waiting" => IdUse::Waiting,
             "claimed" => IdUse::Claimed,
@@ -43,42 +43,49 @@ impl ResidentRedis {
 
     /// Claims an id. `None` if an order in the stream has it. Claims do not exclude each other,
     /// because the log decides between their requests.
-    pub(super) async fn claim(&self, id: &RequestId) -> Result<Option<Claim>, RepositoryError> {
-        let scores: Option<(u64, u64)> = self.call_on_ids(("claim", id.as_str())).await?;
-        Ok(scores.map(|(score_before, score)| Claim {
+    pub(super) async fn claim_id(
+        &self,
+        id: &RequestId,
+    ) -> Result<Option<IdClaim>, RepositoryError> {
+        let scores: Option<(u64, u64)> = self.eval_ids_script(("claim", id.as_str())).await?;
+        Ok(scores.map(|(score_before, score)| IdClaim {
             score_before,
             score,
         }))
     }
 
     /// Takes back the claim of a request that was not applied.
-    pub(super) async fn unclaim(
+    pub(super) async fn unclaim_id(
         &self,
         id: &RequestId,
-        claim: Claim,
+        claim: IdClaim,
     ) -> Result<(), RepositoryError> {
-        self.call_on_ids(("replace", id.as_str(), claim.score, claim.score_before))
+        self.eval_ids_script(("replace", id.as_str(), claim.score, claim.score_before))
             .await
     }
 
     /// Frees an idle id for an order, unless another request has used it since it had this score.
-    pub(super) async fn forget(&self, id: &RequestId, score: u64) -> Result<(), RepositoryError> {
-        self.call_on_ids(("replace", id.as_str(), score, UNKNOWN))
+    pub(super) async fn forget_id(
+        &self,
+        id: &RequestId,
+        score: u64,
+    ) -> Result<(), RepositoryError> {
+        self.eval_ids_script(("replace", id.as_str(), score, UNKNOWN_ID_SCORE))
             .await
     }
 
     /// Frees the memory of old ids. The log has those whose requests were applied.
-    pub(super) async fn shed_ids(&self) -> Result<(), RepositoryError> {
-        self.call_on_ids("shed").await
+    pub(super) async fn prune_old_ids(&self) -> Result<(), RepositoryError> {
+        self.eval_ids_script("shed").await
     }
 
-    async fn call_on_ids<T: FromRedisValue>(
+    async fn eval_ids_script<T: FromRedisValue>(
         &self,
         arguments: impl ToRedisArgs,
     ) -> Result<T, RepositoryError> {
         self.eval(
             include_str!("request_ids.lua"),
-            (ORDERS, REQUESTS),
+            (ORDERS_STREAM_KEY, REQUEST_IDS_KEY),
             arguments,
         )
         .await

@@ -22,14 +22,14 @@ use crate::store::conflict::Cause;
 use crate::store::{StoreError, Transaction};
 
 /// How long the database may take to get the orders of a record.
-pub(super) const WRITE_BACK: Duration = Duration::from_secs(5);
+pub(super) const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often the row of a record is read because units are missing.
-const REFRESH: Duration = Duration::from_millis(100);
+const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What this instance knows of resident records.
 #[derive(Debug)]
-pub(super) struct Residences {
+pub(super) struct ResidenceCache {
     /// The epochs that both the database and Redis had.
     pub(super) epochs: Cache<StockKey, u64>,
     /// Callers that need the same record wait for one load.
@@ -38,22 +38,24 @@ pub(super) struct Residences {
     refreshed: Cache<StockKey, ()>,
 }
 
-impl Residences {
+impl ResidenceCache {
     pub(super) fn new() -> Self {
         Self {
             epochs: Cache::new(u64::MAX),
-            loads: Cache::builder().time_to_idle(2 * WRITE_BACK).build(),
-            refreshed: Cache::builder().time_to_live(REFRESH).build(),
+            loads: Cache::builder()
+                .time_to_idle(2 * WRITE_BACK_TIMEOUT)
+                .build(),
+            refreshed: Cache::builder().time_to_live(MIN_REFRESH_INTERVAL).build(),
         }
     }
 
     /// Whether units of the record were missing a moment ago.
-    pub(super) fn was_short(&self, key: StockKey) -> bool {
+    pub(super) fn was_recently_short(&self, key: StockKey) -> bool {
         self.refreshed.contains_key(&key)
     }
 
     /// Whether the record's row may be read again because units are missing.
-    pub(super) fn may_refresh(&self, key: StockKey) -> bool {
+    pub(super) fn try_start_refresh(&self, key: StockKey) -> bool {
         self.refreshed.entry(key).or_insert(()).is_fresh()
     }
 }
@@ -61,24 +63,28 @@ impl Residences {
 impl Resident {
     /// The record with the units that Redis has promised. If the record is not resident, it comes
     /// from the database.
-    pub(super) async fn promised(&self, key: StockKey) -> Result<StockRecord, RepositoryError> {
-        let until = Instant::now() + self.patience;
+    pub(super) async fn read_with_pending(
+        &self,
+        key: StockKey,
+    ) -> Result<StockRecord, RepositoryError> {
+        let until = Instant::now() + self.retry_timeout;
         while Instant::now() < until {
             if !self.residences.epochs.contains_key(&key) {
-                let row = self.row(key).await?;
+                let row = self.read_database_row(key).await?;
                 if row.resident_epoch.is_none() {
                     return Ok(row.record);
                 }
             }
-            let epoch = match self.epoch(key).await {
+            let epoch = match self.ensure_resident(key).await {
                 // Start over, because another instance has meanwhile moved the record into or out
                 // of Redis.
                 Err(RepositoryError::Store(StoreError::Conflict(_))) => continue,
                 epoch => epoch?,
             };
-            let seen = self.redis.read(key).await?;
-            let is_usable = seen.epoch == Some(epoch) && (seen.is_open || seen.is_leaving);
-            if let Some(record) = seen.promised().filter(|_| is_usable) {
+            let seen = self.redis.read_row(key).await?;
+            let is_usable =
+                seen.epoch == Some(epoch) && (seen.accepts_orders || seen.is_being_released);
+            if let Some(record) = seen.with_pending_locked().filter(|_| is_usable) {
                 return Ok(record);
             }
             self.residences.epochs.invalidate(&key);
@@ -86,7 +92,10 @@ impl Resident {
         Err(RepositoryError::Overloaded)
     }
 
-    pub(super) async fn row(&self, key: StockKey) -> Result<StockRow, RepositoryError> {
+    pub(super) async fn read_database_row(
+        &self,
+        key: StockKey,
+    ) -> Result<StockRow, RepositoryError> {
         self.store()
             .read(key)
             .await?
@@ -94,7 +103,7 @@ impl Resident {
     }
 
     /// The epoch that both the database and Redis have of a record. Makes it resident if it is not.
-    pub(super) async fn epoch(&self, key: StockKey) -> Result<u64, RepositoryError> {
+    pub(super) async fn ensure_resident(&self, key: StockKey) -> Result<u64, RepositoryError> {
         if let Some(epoch) = self.residences.epochs.get(&key) {
             return Ok(epoch);
         }
@@ -108,19 +117,19 @@ impl Resident {
             // new epoch (the id of that load) to Redis first, and commits it to the row afterwards.
             // If Redis were read first, the row could show an epoch that Redis seems to have lost.
             // This call would load the record again while it takes orders.
-            let row = self.row(key).await?;
-            let seen = self.redis.read(key).await?;
-            if seen.is_leaving {
+            let row = self.read_database_row(key).await?;
+            let seen = self.redis.read_row(key).await?;
+            if seen.is_being_released {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 continue;
             }
             let epoch = match row
                 .resident_epoch
-                .filter(|epoch| seen.is_open && seen.epoch == Some(*epoch))
+                .filter(|epoch| seen.accepts_orders && seen.epoch == Some(*epoch))
             {
                 Some(epoch) => epoch,
                 None => self
-                    .load(&row)
+                    .load_into_redis(&row)
                     .await
                     .inspect(|_| warn_if_lost(&row, seen.epoch))?,
             };
@@ -130,21 +139,25 @@ impl Resident {
 
     /// Makes a record resident in a new epoch; the row is as the caller has read it. Scripts reject
     /// the old epoch, so no order can join those that are written first.
-    async fn load(&self, row: &StockRow) -> Result<u64, RepositoryError> {
+    async fn load_into_redis(&self, row: &StockRow) -> Result<u64, RepositoryError> {
         let key = row.record.key;
         if row.resident_epoch.is_some() {
             tracing::info!(%key, "reloading a resident record from the database");
             // The row says that the record is in Redis, but Redis has no usable copy. Without that
             // copy, Redis cannot tell whether the record has unwritten orders. So wait until the
             // orders of all records (`&[]`) are in the database.
-            self.sync.written(&[], WRITE_BACK).await?;
+            self.sync
+                .wait_until_written(&[], WRITE_BACK_TIMEOUT)
+                .await?;
         } else {
             // The row says that the record is not in Redis. A Redis that was restored from a backup
             // may have orders for it anyway, so wait until those are in the database.
-            self.sync.written(&[key], WRITE_BACK).await?;
+            self.sync
+                .wait_until_written(&[key], WRITE_BACK_TIMEOUT)
+                .await?;
         }
         let epoch = rand::random_range(1..=MAX_INTEGER);
-        self.change_rows(std::slice::from_ref(row), Some(epoch))
+        self.set_residence(std::slice::from_ref(row), Some(epoch))
             .await?;
         tracing::debug!(%key, epoch, "loaded a record into Redis");
         Ok(epoch)
@@ -152,13 +165,16 @@ impl Resident {
 
     /// Changes the residence of rows, unless another instance has done so for one of them since the
     /// caller read it. They must be sorted by key.
-    pub(super) async fn change_rows(
+    pub(super) async fn set_residence(
         &self,
         rows: &[StockRow],
         resident_epoch: Option<u64>,
     ) -> Result<(), RepositoryError> {
         let mut transaction = self.store().begin().await?;
-        if let Err(error) = self.prepare(rows, resident_epoch, &mut transaction).await {
+        if let Err(error) = self
+            .write_residence(rows, resident_epoch, &mut transaction)
+            .await
+        {
             transaction.rollback().await;
             return Err(error);
         }
@@ -171,7 +187,7 @@ impl Resident {
         }
     }
 
-    async fn prepare(
+    async fn write_residence(
         &self,
         before: &[StockRow],
         resident_epoch: Option<u64>,
@@ -190,8 +206,10 @@ impl Resident {
                 // If this instance stalls until the database ends its transaction, it may overwrite
                 // another instance's newer copy. That is safe: the transaction cannot commit, so
                 // the row never gets this epoch, and no order uses it.
-                let seen = self.redis.read(row.record.key).await?.epoch;
-                if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
+                let seen = self.redis.read_row(row.record.key).await?.epoch;
+                if !self.redis.load_record(&row.record, epoch, seen).await?
+                    || planted("resident-loaded")
+                {
                     return Err(Cause::ResidenceChanged.into());
                 }
             }

@@ -15,29 +15,29 @@ pub(super) enum Route {
     /// In the database, after the orders of its records were written. They stay resident.
     Database,
     /// In the database, after the residence of its records has ended.
-    Released,
+    ReleaseFirst,
     /// The log has its id, so the database replays it and changes nothing.
-    Logged,
+    Replay,
 }
 
 impl Route {
-    pub(super) async fn of(request: &Request, store: &Store) -> Result<Self, StoreError> {
+    pub(super) async fn choose(request: &Request, store: &Store) -> Result<Self, StoreError> {
         let Some(order) = &request.order else {
-            return Ok(Self::of_changes(request));
+            return Ok(Self::for_changes(request));
         };
         Ok(match &order.kind {
-            OrderKind::Lock { customer: None } => match Self::of_changes(request) {
-                Self::Redis => Self::of_whole_lock(request, store).await?,
+            OrderKind::Lock { customer: None } => match Self::for_changes(request) {
+                Self::Redis => Self::for_order_lock(request, store).await?,
                 route => route,
             },
             OrderKind::Move { lines, .. } if lines.is_empty() && order.note == Note::default() => {
                 Self::Database
             }
-            _ => Self::Released,
+            _ => Self::ReleaseFirst,
         })
     }
 
-    fn of_changes(request: &Request) -> Self {
+    fn for_changes(request: &Request) -> Self {
         // Let Redis decide a change only if it locks units and has neither an expected version nor
         // a note. Redis does not know a record's next version while orders wait to be written, and
         // its queue of orders stores no notes.
@@ -53,7 +53,7 @@ impl Route {
         if request.changes.iter().all(fits_the_stream) {
             Self::Redis
         } else if request.changes.iter().any(ends_residence) {
-            Self::Released
+            Self::ReleaseFirst
         } else {
             Self::Database
         }
@@ -61,7 +61,7 @@ impl Route {
 
     /// The stream carries the lock of a whole order as a basket. So a lock that does more needs the
     /// database.
-    async fn of_whole_lock(request: &Request, store: &Store) -> Result<Self, StoreError> {
+    async fn for_order_lock(request: &Request, store: &Store) -> Result<Self, StoreError> {
         let holds = store.holds_for(request).await?;
         if holds.is_empty() {
             return Ok(Self::Redis);
@@ -71,7 +71,7 @@ impl Route {
         // that was applied in the database.
         let id = std::slice::from_ref(&request.request_id);
         if !store.find_requests(id).await?.is_empty() {
-            return Ok(Self::Logged);
+            return Ok(Self::Replay);
         }
         let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
         let may_be_too_large = open.count() + request.changes.len() > MAX_ORDER_RECORDS;
@@ -80,7 +80,7 @@ impl Route {
             has_expired || row.has_losses() || row.customer.is_some()
         };
         if may_be_too_large || holds.iter().any(needs_database) {
-            return Ok(Self::Released);
+            return Ok(Self::ReleaseFirst);
         }
         Ok(Self::Redis)
     }

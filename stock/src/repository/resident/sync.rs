@@ -14,9 +14,9 @@ use redlock::{Guard, Redlock};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::order::{Place, PlacedOrder};
-use super::redis::{ResidentRedis, Settled};
-use super::request::is_decision;
+use super::order::{PlacedOrder, StreamId};
+use super::redis::{ResidentRedis, SettledOrder};
+use super::request::is_final_rejection;
 use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
@@ -30,78 +30,81 @@ use crate::repository::{Redlocked, StockRepository as _};
 use crate::store::conflict::Cause;
 
 /// The lease of the instance that writes orders.
-const LEASE: &str = "lock:product_stock:resident:sync";
+const SYNC_LOCK_NAME: &str = "lock:product_stock:resident:sync";
 
 /// How long the lease lasts unless it is renewed. If its instance dies, another one writes orders
 /// after this time.
-const LEASE_TIME: Duration = Duration::from_secs(2);
+const SYNC_LEASE_TTL: Duration = Duration::from_secs(2);
 
 /// The most orders that are written at once.
-const ORDERS: usize = 1_000;
+const MAX_ORDERS_PER_ROUND: usize = 1_000;
 
 /// How often the task looks for orders of other instances: usually, and while a caller waits for
 /// them.
-const IDLE: Duration = Duration::from_millis(50);
-const ASKED: Duration = Duration::from_millis(2);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const URGENT_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The pause after a failure.
-const PAUSE: Duration = Duration::from_millis(200);
+const ERROR_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// How often the task asks for the lease while another instance has it.
-const RETRY: Duration = Duration::from_millis(20);
+const LEASE_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long an order waits for its record. If the record is stuck, other orders go on, and it is
 /// tried again.
-const WAIT: Duration = Duration::from_secs(1);
+const ORDER_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Writes the orders of the stream to the database.
 #[derive(Debug)]
 pub(super) struct SyncTask {
     redis: Arc<ResidentRedis>,
-    writer: Redlocked,
+    db_repository: Redlocked,
     redlock: Redlock,
     meters: Meters,
     /// How long orders may wait.
     lag: Duration,
     wake: Notify,
     /// Callers that wait for orders to be written receive from it.
-    unwritten: watch::Sender<Unwritten>,
+    unwritten: watch::Sender<UnwrittenOrders>,
     stop: CancellationToken,
 }
 
 /// The oldest orders of the stream, as they were at some moment.
 #[derive(Debug, Default)]
-struct Unwritten {
+struct UnwrittenOrders {
     /// When the task began to read them.
     at: Option<Instant>,
     orders: Arc<[PlacedOrder]>,
 }
 
-impl Unwritten {
+impl UnwrittenOrders {
     /// Whether the database has all orders of these records up to `newest`, which was in the stream
     /// at `since`. Without records, whether it has all orders.
-    fn has_none(&self, keys: &[StockKey], newest: Place, since: Instant) -> bool {
-        let is_whole = self.orders.len() < ORDERS
+    fn shows_all_written(&self, keys: &[StockKey], newest: StreamId, since: Instant) -> bool {
+        let is_whole = self.orders.len() < MAX_ORDERS_PER_ROUND
             || self
                 .orders
                 .last()
-                .is_some_and(|order| order.place >= newest);
-        let mut old = self.orders.iter().take_while(|order| order.place <= newest);
+                .is_some_and(|order| order.stream_id >= newest);
+        let mut old = self
+            .orders
+            .iter()
+            .take_while(|order| order.stream_id <= newest);
         let is_new = self.at.is_some_and(|at| at >= since);
-        is_new && is_whole && !old.any(|order| keys.is_empty() || order.concerns(keys))
+        is_new && is_whole && !old.any(|order| keys.is_empty() || order.touches_any(keys))
     }
 }
 
 impl SyncTask {
     pub(super) fn new(
         redis: Arc<ResidentRedis>,
-        writer: Redlocked,
+        db_repository: Redlocked,
         redlock: Redlock,
         lag: Duration,
     ) -> Self {
         Self {
             redis,
-            writer: writer.wait(WAIT),
+            db_repository: db_repository.wait(ORDER_QUEUE_TIMEOUT),
             redlock,
             meters: Meters::new("resident"),
             lag,
@@ -129,12 +132,12 @@ impl SyncTask {
     /// # Errors
     ///
     /// [`RepositoryError::Overloaded`] if that takes longer than `within`.
-    pub(super) async fn written(
+    pub(super) async fn wait_until_written(
         &self,
         keys: &[StockKey],
         within: Duration,
     ) -> Result<(), RepositoryError> {
-        let mut pending = self.redis.pending(keys).await?;
+        let mut pending = self.redis.pending_orders(keys).await?;
         let Some(newest) = pending.newest else {
             return Ok(());
         };
@@ -143,7 +146,11 @@ impl SyncTask {
             // That counter expires if an instance dies while it moves the record out of Redis, but
             // the orders stay. So assume that such a record has unwritten orders if its row says
             // that it is still in Redis.
-            let rows = self.writer.store().read_many(&pending.uncounted).await?;
+            let rows = self
+                .db_repository
+                .store()
+                .read_many(&pending.uncounted)
+                .await?;
             let resident = rows.iter().filter(|row| row.resident_epoch.is_some());
             pending.keys.extend(resident.map(|row| row.record.key));
         }
@@ -153,7 +160,8 @@ impl SyncTask {
         let since = Instant::now();
         let mut unwritten = self.unwritten.subscribe();
         self.wake.notify_one();
-        let done = unwritten.wait_for(|unwritten| unwritten.has_none(&pending.keys, newest, since));
+        let done = unwritten
+            .wait_for(|unwritten| unwritten.shows_all_written(&pending.keys, newest, since));
         tokio::time::timeout(within, done)
             .await
             .map_err(|_| RepositoryError::Overloaded)
@@ -162,9 +170,9 @@ impl SyncTask {
 
     /// Writes orders until it is stopped.
     pub(super) async fn run(self: Arc<Self>) {
-        let (mut state, mut has_failed) = (State::default(), false);
+        let (mut state, mut has_failed) = (SyncState::default(), false);
         while !self.stop.is_cancelled() {
-            let outcome = self.round(&mut state).await;
+            let outcome = self.run_round(&mut state).await;
             if let Err(error) = &outcome {
                 if !has_failed {
                     tracing::warn!(
@@ -174,14 +182,14 @@ impl SyncTask {
                 }
                 // Release the lease, so that another instance can write the orders. That instance
                 // may still reach the database.
-                state.release().await;
+                state.release_lease().await;
             }
             has_failed = outcome.is_err();
             let pause = match outcome {
                 Ok(true) => continue,
-                Ok(false) if self.is_asked() => ASKED,
-                Ok(false) => IDLE,
-                Err(_) => PAUSE,
+                Ok(false) if self.has_waiters() => URGENT_POLL_INTERVAL,
+                Ok(false) => IDLE_POLL_INTERVAL,
+                Err(_) => ERROR_RETRY_DELAY,
             };
             tokio::select! {
                 () = self.wake.notified(), if !has_failed => {}
@@ -189,21 +197,21 @@ impl SyncTask {
                 () = self.stop.cancelled() => {}
             }
         }
-        state.release().await;
+        state.release_lease().await;
     }
 
-    fn is_asked(&self) -> bool {
+    fn has_waiters(&self) -> bool {
         self.unwritten.receiver_count() > 0
     }
 
     /// Writes the oldest orders, if it is time and no other instance does so. False if there was
     /// nothing to do.
-    async fn round(&self, state: &mut State) -> Result<bool, RepositoryError> {
+    async fn run_round(&self, state: &mut SyncState) -> Result<bool, RepositoryError> {
         let at = Instant::now();
-        state.is_draining |= self.redis.was_full();
+        state.is_draining |= self.redis.take_was_full();
         let waiting = self.redis.backlog().await?;
         if state.is_draining {
-            self.redis.shed_ids().await?;
+            self.redis.prune_old_ids().await?;
             state.is_draining = waiting > 0;
         }
         if !self.is_due(waiting, &mut state.waiting_since) && !state.is_draining {
@@ -211,7 +219,7 @@ impl SyncTask {
                 // The orders are not due yet, because the configured `lag` lets them wait in Redis.
                 // Meanwhile release the lease that makes this instance their writer, because
                 // another instance may need to write them sooner.
-                state.release().await;
+                state.release_lease().await;
             }
             return Ok(false);
         }
@@ -219,12 +227,12 @@ impl SyncTask {
         // out of memory (`is_draining`), write without the lease, because a full Redis that also
         // serves the locks cannot grant it. That is safe: request ids keep an order from being
         // written twice, and the lease only avoids duplicate work.
-        let is_writer = state.lock(&self.redlock).await || state.is_draining;
-        if !is_writer && !self.is_asked() {
+        let is_writer = state.try_acquire_lease(&self.redlock).await || state.is_draining;
+        if !is_writer && !self.has_waiters() {
             return Ok(false);
         }
-        let orders: Arc<[_]> = self.redis.orders(ORDERS).await?.into();
-        self.unwritten.send_replace(Unwritten {
+        let orders: Arc<[_]> = self.redis.oldest_orders(MAX_ORDERS_PER_ROUND).await?.into();
+        self.unwritten.send_replace(UnwrittenOrders {
             at: Some(at),
             orders: orders.clone(),
         });
@@ -232,7 +240,7 @@ impl SyncTask {
             return Ok(false);
         }
         self.meters.batches.record(orders.len() as f64);
-        self.write(&orders).await?;
+        self.write_orders(&orders).await?;
         Ok(true)
     }
 
@@ -242,14 +250,14 @@ impl SyncTask {
             *waiting_since = None;
         }
         let since = *waiting_since.get_or_insert_with(Instant::now);
-        self.is_asked()
-            || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.redis.most_orders / 2))
+        self.has_waiters()
+            || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.redis.max_backlog / 2))
     }
 
     /// Writes orders to the database. Those that it has by now, or has rejected, leave the stream.
-    async fn write(&self, orders: &[PlacedOrder]) -> Result<(), RepositoryError> {
+    async fn write_orders(&self, orders: &[PlacedOrder]) -> Result<(), RepositoryError> {
         let (mut records, mut settled, mut failure) = (Vec::new(), Vec::new(), None);
-        for outcome in join_all(orders.iter().map(|order| self.write_one(order))).await {
+        for outcome in join_all(orders.iter().map(|order| self.write_order(order))).await {
             match outcome {
                 Ok((after, order)) => {
                     records.extend(after);
@@ -262,48 +270,49 @@ impl SyncTask {
             return Err(Cause::RowChanged.into());
         }
         if !settled.is_empty() {
-            self.redis.sync(&records, &settled).await?;
+            self.redis.sync_after_write(&records, &settled).await?;
         }
         failure.map_or(Ok(()), Err)
     }
 
     /// Writes an order. Returns its records after that, and the order as it leaves the stream.
-    async fn write_one(
+    async fn write_order(
         &self,
         order: &PlacedOrder,
-    ) -> Result<(Vec<StockRecord>, Settled), RepositoryError> {
-        let place = order.place;
+    ) -> Result<(Vec<StockRecord>, SettledOrder), RepositoryError> {
+        let stream_id = order.stream_id;
         let reason = match &order.request {
-            _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (place, None))),
+            _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (stream_id, None))),
             None => "the entry cannot be read".to_owned(),
-            Some(request) => match self.apply_under_free_id(place, request).await {
-                Ok(records) => return Ok((records, (place, None))),
-                Err(error) if is_decision(&error) => error.to_string(),
+            Some(request) => match self.apply_under_free_id(stream_id, request).await {
+                Ok(records) => return Ok((records, (stream_id, None))),
+                Err(error) if is_final_rejection(&error) => error.to_string(),
                 Err(error) => return Err(error),
             },
         };
-        tracing::error!(%place, reason, "the database rejected an accepted order; run `stock reconcile` for details");
+        tracing::error!(place = %stream_id, reason, "the database rejected an accepted order; run `stock reconcile` for details");
         self.meters.diverged.increment(1);
-        Ok((Vec::new(), (place, Some(reason))))
+        Ok((Vec::new(), (stream_id, Some(reason))))
     }
 
     /// Applies an order. If another request has its id by now, the order gets an id made of its
     /// place. It was acknowledged, so it must keep its units.
     async fn apply_under_free_id(
         &self,
-        place: Place,
+        stream_id: StreamId,
         request: &Request,
     ) -> Result<Vec<StockRecord>, RepositoryError> {
-        match self.apply(place, request).await {
+        match self.apply_order(stream_id, request).await {
             Err(error) if error.code() == Code::RequestConflict => {
-                let logged_as = RequestId::stored(format!("resident:{place}"));
+                let logged_as = RequestId::stored(format!("resident:{stream_id}"));
                 tracing::warn!(
                     request_id = %request.request_id,
                     %logged_as,
                     "another request has used the id of an accepted order; writing the order under \
                      a new id"
                 );
-                self.apply(place, &request.clone().id(logged_as)).await
+                self.apply_order(stream_id, &request.clone().id(logged_as))
+                    .await
             }
             outcome => outcome,
         }
@@ -311,12 +320,12 @@ impl SyncTask {
 
     /// Applies an order, and returns its records. Drops the order if the stream no longer has it
     /// and one of its records has a new epoch, because Redis may have sold its units again.
-    async fn apply(
+    async fn apply_order(
         &self,
-        place: Place,
+        stream_id: StreamId,
         request: &Request,
     ) -> Result<Vec<StockRecord>, RepositoryError> {
-        match self.writer.apply(request.clone()).await {
+        match self.db_repository.apply(request.clone()).await {
             Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
             outcome => return Ok(outcome?.records),
         }
@@ -326,12 +335,16 @@ impl SyncTask {
         // NOTE: read the rows before asking Redis. Otherwise Redis could lose the order and reload
         // the record between the two reads, and the order would take units that Redis is selling
         // again.
-        let rows = self.writer.store().read_many(&request.keys()).await?;
-        if self.redis.has_order(place).await? {
+        let rows = self
+            .db_repository
+            .store()
+            .read_many(&request.keys())
+            .await?;
+        if self.redis.has_order(stream_id).await? {
             let mut request = request.clone();
             let epochs = rows.iter().filter_map(|row| row.resident_epoch);
             request.resident_access = ResidentAccess::InEpochs(epochs.collect());
-            return Ok(self.writer.apply(request).await?.records);
+            return Ok(self.db_repository.apply(request).await?.records);
         }
         tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order, so the order will not be written to the database");
         Ok(Vec::new())
@@ -340,7 +353,7 @@ impl SyncTask {
 
 /// What the task keeps from one round to the next.
 #[derive(Default)]
-struct State {
+struct SyncState {
     lease: Option<Guard>,
     /// When the task last tried to get the lease.
     tried_at: Option<Instant>,
@@ -351,18 +364,26 @@ struct State {
     is_draining: bool,
 }
 
-impl State {
+impl SyncState {
     /// Whether this instance has the lease, after trying to get it.
-    async fn lock(&mut self, redlock: &Redlock) -> bool {
+    async fn try_acquire_lease(&mut self, redlock: &Redlock) -> bool {
         let is_held = self.lease.as_ref().is_some_and(|lease| lease.is_valid());
-        if !is_held && self.tried_at.is_none_or(|at| at.elapsed() >= RETRY) {
-            self.lease = redlock.try_lock(LEASE).ttl(LEASE_TIME).await.ok();
+        if !is_held
+            && self
+                .tried_at
+                .is_none_or(|at| at.elapsed() >= LEASE_RETRY_INTERVAL)
+        {
+            self.lease = redlock
+                .try_lock(SYNC_LOCK_NAME)
+                .ttl(SYNC_LEASE_TTL)
+                .await
+                .ok();
             self.tried_at = Some(Instant::now());
         }
         self.lease.as_ref().is_some_and(|lease| lease.is_valid())
     }
 
-    async fn release(&mut self) {
+    async fn release_lease(&mut self) {
         self.tried_at = None;
         if let Some(lease) = self.lease.take() {
             // Ignore a failed release, because the lease expires by itself.

@@ -62,8 +62,10 @@ impl World {
             self.wanted
         );
         for key in keys {
-            let is_requested =
-                matches!(self.table.records.get(&key), Some(State::Requested { .. }));
+            let is_requested = matches!(
+                self.table.records.get(&key),
+                Some(LeaseState::Requested { .. })
+            );
             assert!(
                 is_requested,
                 "a lease is requested for {key}, which has one"
@@ -89,7 +91,7 @@ impl World {
             // token that it needs for this record, so the test must forget it too: the next lease
             // may have a smaller token.
             self.floors.remove(&wanted.key);
-            return self.table.give_up(wanted.key);
+            return self.table.forget_request(wanted.key);
         }
         // Release the previous lease first, because it would block the new lease of the same
         // record.
@@ -116,7 +118,7 @@ impl World {
     /// A batch uses the lease of a record, and may find that it is stale or lost.
     fn use_lease(&mut self, key: StockKey, kindly: bool) -> bool {
         self.now += Duration::from_nanos(1);
-        let Admission::Under(lease) = self.table.admit(key, self.now, self.now) else {
+        let Admission::UnderLease(lease) = self.table.admit(key, self.now, self.now) else {
             return false;
         };
         let fence = lease.fence().get();
@@ -147,7 +149,7 @@ impl World {
     async fn step(&mut self) {
         let key = self.record();
         match self.rng.random_range(0..10) {
-            0..=1 => self.table.want(key, self.now, self.now),
+            0..=1 => self.table.request_if_needed(key, self.now, self.now),
             2..=4 => self.respond(false).await,
             5..=7 => drop(self.use_lease(key, false)),
             8 => self.table.release_unused(self.now, |needed| needed == key),
@@ -191,7 +193,7 @@ async fn each_record_has_at_most_one_lease_and_eventually_gets_one() {
 async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
     let mut world = World::new(0);
     let key = world.record();
-    world.table.want(key, world.now, world.now);
+    world.table.request_if_needed(key, world.now, world.now);
     world.take_wanted();
     world.respond(true).await;
     world.now += Duration::from_secs(1);
@@ -209,7 +211,7 @@ async fn without_a_quorum_jobs_run_without_leases_and_lease_requests_are_throttl
     let table = &mut world.table;
     table.set_quorum(false, world.now);
     for (pauses, requests) in [(0, 0), (1, 1)] {
-        let now = world.now + pauses * QUORUM_RETRY;
+        let now = world.now + pauses * QUORUM_RETRY_INTERVAL;
         for variant in 1..=RECORDS {
             let admission = table.admit(StockKey::new(variant, 0).unwrap(), now, now);
             assert!(matches!(admission, Admission::WithoutLease));

@@ -2,38 +2,41 @@
 
 use std::collections::HashSet;
 
-use super::entry::Accepted;
+use super::entry::AcceptedRequest;
 use crate::domain::record::{RowWrite, StockRecord};
 use crate::domain::unit_of_work::UnitOfWork;
 use crate::store::{Store, StoreError, Transaction};
 
 /// How often a transaction waits for its rows. Instances that start together want the same ones.
-const ATTEMPTS: u32 = 10;
+const MAX_ATTEMPTS: u32 = 10;
 
 /// The records after the requests that the database has now, and the other requests with the
 /// reason.
-pub(super) type Written<'a> = (Vec<StockRecord>, Vec<(&'a Accepted, String)>);
+pub(super) type RecordsAndRejections<'a> = (Vec<StockRecord>, Vec<(&'a AcceptedRequest, String)>);
 
 /// Writes the requests in one transaction, in their order.
-pub(super) async fn write<'a>(
+pub(super) async fn write_requests<'a>(
     store: &Store,
-    accepted: &'a [Accepted],
-) -> Result<Written<'a>, StoreError> {
+    accepted: &'a [AcceptedRequest],
+) -> Result<RecordsAndRejections<'a>, StoreError> {
     if accepted.is_empty() {
-        return Ok(Written::default());
+        return Ok(RecordsAndRejections::default());
     }
-    for _ in 1..ATTEMPTS {
-        match attempt(store, accepted).await {
+    for _ in 1..MAX_ATTEMPTS {
+        match try_write(store, accepted).await {
             Err(StoreError::Conflict(_)) => {}
             outcome => return outcome,
         }
     }
-    attempt(store, accepted).await
+    try_write(store, accepted).await
 }
 
-async fn attempt<'a>(store: &Store, accepted: &'a [Accepted]) -> Result<Written<'a>, StoreError> {
+async fn try_write<'a>(
+    store: &Store,
+    accepted: &'a [AcceptedRequest],
+) -> Result<RecordsAndRejections<'a>, StoreError> {
     let mut transaction = store.begin().await?;
-    match apply(&mut transaction, accepted).await {
+    match apply_requests(&mut transaction, accepted).await {
         Ok(written) => transaction.commit().await.map(|()| written),
         Err(error) => {
             transaction.rollback().await;
@@ -42,18 +45,23 @@ async fn attempt<'a>(store: &Store, accepted: &'a [Accepted]) -> Result<Written<
     }
 }
 
-async fn apply<'a>(
+async fn apply_requests<'a>(
     transaction: &mut Transaction,
-    accepted: &'a [Accepted],
-) -> Result<Written<'a>, StoreError> {
+    accepted: &'a [AcceptedRequest],
+) -> Result<RecordsAndRejections<'a>, StoreError> {
     let requests = || accepted.iter().map(|accepted| &accepted.request);
     let mut keys: Vec<_> = requests().flat_map(|request| request.keys()).collect();
     keys.sort_unstable();
     keys.dedup();
     let rows = transaction.lock_rows(&keys).await?;
-    let ids: Vec<_> = requests().map(|it| it.request_id.clone()).collect();
+    let ids: Vec<_> = requests()
+        .map(|request| request.request_id.clone())
+        .collect();
     let logged = transaction.find_requests(&ids).await?;
-    let known: HashSet<_> = logged.iter().map(|it| it.request_id.clone()).collect();
+    let known: HashSet<_> = logged
+        .iter()
+        .map(|entry| entry.request_id.clone())
+        .collect();
 
     let mut work = UnitOfWork::default();
     work.put_known(logged);
@@ -71,17 +79,17 @@ async fn apply<'a>(
         .iter()
         .filter_map(|row| Some((row.record.key, row.resident_epoch?)))
         .collect();
-    let (mut records, mut refused) = Written::default();
+    let (mut records, mut rejected) = RecordsAndRejections::default();
     for one in accepted {
         let is_current = one.epochs.iter().all(|epoch| epochs.contains(epoch));
         if !is_current && !known.contains(&one.request.request_id) {
             let reason = "its record was loaded again or released before the request was written";
-            refused.push((one, reason.to_owned()));
+            rejected.push((one, reason.to_owned()));
             continue;
         }
         match work.apply(&one.request) {
             Ok(answer) => records.extend(answer.records),
-            Err(rejection) => refused.push((one, rejection.to_string())),
+            Err(rejection) => rejected.push((one, rejection.to_string())),
         }
     }
     let mut writes = work.into_writes();
@@ -94,5 +102,5 @@ async fn apply<'a>(
         writes.rows.extend(unchanged);
     }
     transaction.put(&writes).await?;
-    Ok((records, refused))
+    Ok((records, rejected))
 }

@@ -7,13 +7,13 @@ use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId, ResidentAccess};
 
 /// The field `r`: variant, warehouse and epoch of each record.
-type Records = Vec<(u64, u64, String)>;
+type StoredRecords = Vec<(u64, u64, String)>;
 
 /// The field `q`: id, an unused number, and the changes of each request.
-type Requests = Vec<(String, u64, Vec<StoredChange>)>;
+type StoredRequests = Vec<(String, u64, Vec<StoredChange>)>;
 
-/// Index in [`Records`], index in [`Operation::ALL`], quantity, order, seconds until the expiry, an
-/// unused number, and for the unlock of an expired hold its end in microseconds.
+/// Index in [`StoredRecords`], index in [`Operation::ALL`], quantity, order, seconds until the
+/// expiry, an unused number, and for the unlock of an expired hold its end in microseconds.
 type StoredChange = (
     usize,
     usize,
@@ -25,30 +25,32 @@ type StoredChange = (
 );
 
 /// The letter in the field `v` for a request that was applied.
-const DONE: u8 = b'y';
+const APPLIED_FLAG: u8 = b'y';
 
 /// Request id, changes and reason, as the stream of refused orders has them.
-pub(super) type Refused = [String; 3];
+pub(super) type RejectedRequest = [String; 3];
 
 /// A request that was applied in Redis, and acknowledged.
 #[derive(Debug)]
-pub(super) struct Accepted {
+pub(super) struct AcceptedRequest {
     /// The id of its entry.
-    pub(super) place: String,
+    pub(super) entry_id: String,
     pub(super) request: Request,
     /// The epoch of each of its records.
     pub(super) epochs: Vec<(StockKey, u64)>,
 }
 
-impl Accepted {
+impl AcceptedRequest {
     /// The request with only its changes of the record `VARIANT:WAREHOUSE`, if it has any.
-    pub(super) fn part_of(mut self, record: &str) -> Option<Self> {
+    pub(super) fn restrict_to_record(mut self, record: &str) -> Option<Self> {
         let name = |key: StockKey| format!("{}:{}", key.variant_id, key.warehouse_id);
-        self.request.changes.retain(|it| name(it.key) == record);
+        self.request
+            .changes
+            .retain(|change| name(change.key) == record);
         (!self.request.changes.is_empty()).then_some(self)
     }
 
-    pub(super) fn refused(&self, reason: String) -> Refused {
+    pub(super) fn to_rejected(&self, reason: String) -> RejectedRequest {
         let describe = |change: &Change| {
             let what = format!(
                 "{} {} of {}",
@@ -68,11 +70,16 @@ impl Accepted {
 }
 
 /// The accepted requests of an entry, in their order. `None` if the entry is damaged.
-pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec<Accepted>> {
-    let records: Records = serde_json::from_str(fields.get("r")?).ok()?;
-    let requests: Requests = serde_json::from_str(fields.get("q")?).ok()?;
-    let outcomes = fields.get("v").filter(|it| it.len() == requests.len())?;
-    let mut versions = versions(fields.get("b")?)?;
+pub(super) fn parse(
+    entry_id: &str,
+    fields: &HashMap<String, String>,
+) -> Option<Vec<AcceptedRequest>> {
+    let records: StoredRecords = serde_json::from_str(fields.get("r")?).ok()?;
+    let requests: StoredRequests = serde_json::from_str(fields.get("q")?).ok()?;
+    let outcomes = fields
+        .get("v")
+        .filter(|flags| flags.len() == requests.len())?;
+    let mut versions = parse_versions(fields.get("b")?)?;
     let mut accepted = |(id, _, stored): (String, u64, Vec<StoredChange>)| {
         let mut epochs = Vec::new();
         let mut changes = Vec::new();
@@ -83,7 +90,7 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
             epochs.push((key, epoch.parse().ok()?));
             *versions.get_mut(stored.0)? += 1;
             let version = before[stored.0];
-            let mut change = change(key, stored)?;
+            let mut change = parse_change(key, stored)?;
             // A reset overwrites the stock with an absolute number, and this one has waited in the
             // journal. The database row may have changed meanwhile, and the reset would undo that
             // change. So require the version that the record had when Redis accepted the reset.
@@ -95,8 +102,8 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
             resident_access: ResidentAccess::AnyEpoch,
             ..Request::batch(changes)
         };
-        Some(Accepted {
-            place: place.to_owned(),
+        Some(AcceptedRequest {
+            entry_id: entry_id.to_owned(),
             request,
             epochs,
         })
@@ -104,24 +111,27 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
     requests
         .into_iter()
         .zip(outcomes.bytes())
-        .filter(|(_, outcome)| *outcome == DONE)
+        .filter(|(_, outcome)| *outcome == APPLIED_FLAG)
         .map(|(request, _)| accepted(request))
         .collect()
 }
 
 /// Keeps all fields of a damaged entry.
-pub(super) fn unreadable(place: &str, fields: &HashMap<String, String>) -> Refused {
-    let reason = format!("the entry {place} of the journal cannot be read");
+pub(super) fn reject_unreadable(
+    entry_id: &str,
+    fields: &HashMap<String, String>,
+) -> RejectedRequest {
+    let reason = format!("the entry {entry_id} of the journal cannot be read");
     [String::new(), serde_json::json!(fields).to_string(), reason]
 }
 
 /// The version of each record before the entry. The field `b` has seven numbers for each.
-fn versions(before: &str) -> Option<Vec<u64>> {
+fn parse_versions(before: &str) -> Option<Vec<u64>> {
     let versions = before.split(' ').skip(5).step_by(7);
     versions.map(|version| version.parse().ok()).collect()
 }
 
-fn change(key: StockKey, stored: StoredChange) -> Option<Change> {
+fn parse_change(key: StockKey, stored: StoredChange) -> Option<Change> {
     let (_, operation, quantity, order, expires_in, _, ended_at) = stored;
     let operation = *Operation::ALL.get(operation)?;
     let mut change = Change::new(key, operation, Quantity::new(quantity).ok()?);

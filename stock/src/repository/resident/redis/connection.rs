@@ -26,16 +26,16 @@ pub(super) struct Connector {
     redis: ConnectionInfo,
     /// The name of the database whose records are resident here.
     database: Option<String>,
-    state: Mutex<State>,
+    state: Mutex<ConnectorState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct ConnectorState {
     /// The newest connection, which may be broken.
     newest: Option<Connection>,
     failures: Failures,
     /// The last failure to connect, and until when there is no other attempt.
-    failed: Option<(RedisError, Instant)>,
+    last_failure: Option<(RedisError, Instant)>,
 }
 
 /// A connection and the server behind it.
@@ -44,7 +44,7 @@ pub(super) struct Connection {
     pub(super) link: connection::Connection,
     pub(super) run_id: Arc<str>,
     /// The server's number for this connection.
-    number: i64,
+    client_id: i64,
 }
 
 impl Connector {
@@ -73,7 +73,7 @@ impl Connector {
             return Ok(connection.clone());
         }
         if let Some((error, _)) = state
-            .failed
+            .last_failure
             .as_ref()
             .filter(|(_, until)| Instant::now() < *until)
         {
@@ -82,15 +82,15 @@ impl Connector {
         // Box this large future. Otherwise the future of every request would reserve room for it.
         match Box::pin(self.connect(state.newest.as_ref())).await {
             Ok(connection) => {
-                *state = State {
+                *state = ConnectorState {
                     newest: Some(connection.clone()),
-                    ..State::default()
+                    ..ConnectorState::default()
                 };
                 Ok(connection)
             }
             Err(error) => {
                 let pause = state.failures.add(&self.redis, &error);
-                state.failed = Some((error.clone(), Instant::now() + pause));
+                state.last_failure = Some((error.clone(), Instant::now() + pause));
                 Err(error)
             }
         }
@@ -101,8 +101,8 @@ impl Connector {
         let mut link = connection::Connection::open(&self.redis, RESPONSE_TIMEOUT, |_| ()).await?;
         let mut hello = redis::pipe();
         hello.cmd("INFO").cmd("CLIENT").arg("ID");
-        let (info, number): (String, i64) = hello.query_async(&mut link.commands).await?;
-        let run_id: Arc<str> = suitable(&info)?.into();
+        let (info, client_id): (String, i64) = hello.query_async(&mut link.commands).await?;
+        let run_id: Arc<str> = run_id_if_suitable(&info)?.into();
         if broken.is_none_or(|broken| broken.run_id != run_id) {
             warn_of_failovers(&info, broken);
         }
@@ -112,7 +112,7 @@ impl Connector {
         // connection.
         if let Some(broken) = broken.filter(|broken| broken.run_id == run_id) {
             let mut kill = redis::cmd("CLIENT");
-            kill.arg("KILL").arg("ID").arg(broken.number);
+            kill.arg("KILL").arg("ID").arg(broken.client_id);
             match kill.query_async::<i64>(&mut link.commands).await {
                 Err(error) if error.code().is_none() => return Err(error),
                 Err(error) => {
@@ -127,7 +127,7 @@ impl Connector {
         Ok(Connection {
             link,
             run_id,
-            number,
+            client_id,
         })
     }
 }
@@ -135,7 +135,7 @@ impl Connector {
 impl Connection {
     /// Has the connection replaced if the error says that it is broken, or that the server has
     /// become a replica.
-    pub(super) fn report(&self, error: &RedisError) {
+    pub(super) fn report_error(&self, error: &RedisError) {
         // Search the whole text for READONLY, because Redis 6 puts that code in the middle of a
         // script's error.
         if error.is_io_error() || error.to_string().to_ascii_uppercase().contains("READONLY") {
@@ -153,7 +153,7 @@ fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
              any accepted orders that it does not have are lost, and their units will be sold again"
         );
     }
-    if !matches!(field(info, "connected_slaves"), "" | "0") {
+    if !matches!(info_field(info, "connected_slaves"), "" | "0") {
         tracing::warn!(
             "this Redis has replicas: failing over to one of them can lose accepted orders for \
              resident records"
@@ -162,15 +162,15 @@ fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
 }
 
 /// A value in the response to INFO. Empty if it is missing.
-fn field<'a>(info: &'a str, name: &str) -> &'a str {
+fn info_field<'a>(info: &'a str, name: &str) -> &'a str {
     let mut lines = info.lines();
     let line = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     line.map_or("", str::trim)
 }
 
 /// The `run_id` of a server that can keep resident records, from its response to INFO.
-fn suitable(info: &str) -> RedisResult<String> {
-    let value = |name| field(info, name);
+fn run_id_if_suitable(info: &str) -> RedisResult<String> {
+    let value = |name| info_field(info, name);
     let is_sentinel = [value("redis_mode"), value("server_mode")].contains(&"sentinel");
     let why = match (
         value("role"),

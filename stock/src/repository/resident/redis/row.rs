@@ -8,20 +8,20 @@ use crate::domain::record::StockRecord;
 use crate::redis::record;
 
 /// The `run_id` of a record that is being released.
-pub(super) const LEAVING: &str = "leaving";
+pub(super) const RELEASING_RUN_ID: &str = "leaving";
 
 /// The fields that a hash has before those of the record, in the order in which `take` returns
 /// them.
-pub(super) const EXTRA: [&str; 3] = ["run_id", "epoch", "pending"];
+pub(super) const RESIDENCE_FIELDS: [&str; 3] = ["run_id", "epoch", "pending"];
 
 /// The state of a record in Redis.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CachedRow {
     pub(crate) epoch: Option<u64>,
     /// Whether this run of the server may promise its units.
-    pub(crate) is_open: bool,
+    pub(crate) accepts_orders: bool,
     /// Whether an instance is about to release it.
-    pub(crate) is_leaving: bool,
+    pub(crate) is_being_released: bool,
     /// The newest row that Redis got from the database.
     pub(crate) record: Option<StockRecord>,
     /// Units of orders in the stream.
@@ -41,8 +41,8 @@ impl CachedRow {
         let counts_pending = *pending != Value::Nil;
         Self {
             epoch: number(epoch),
-            is_open: holder.as_deref() == Some(run_id) && counts_pending,
-            is_leaving: holder.as_deref() == Some(LEAVING),
+            accepts_orders: holder.as_deref() == Some(run_id) && counts_pending,
+            is_being_released: holder.as_deref() == Some(RELEASING_RUN_ID),
             record: record::record(key, record),
             pending: number(pending).unwrap_or_default(),
         }
@@ -50,7 +50,7 @@ impl CachedRow {
 
     /// The record as callers see it: pending units are locked. The version is the one that was
     /// written last.
-    pub(crate) fn promised(&self) -> Option<StockRecord> {
+    pub(crate) fn with_pending_locked(&self) -> Option<StockRecord> {
         let record = self.record?;
         let levels = record.levels;
         // Show the pending units, which were ordered in Redis, as locked. They can exceed the

@@ -6,12 +6,12 @@ use std::sync::{Arc, LazyLock};
 use redis::{Script, Value};
 
 use super::row::CachedRow;
-use super::{ORDERS, REQUESTS, ResidentRedis, hash};
+use super::{ORDERS_STREAM_KEY, REQUEST_IDS_KEY, ResidentRedis, hash_key};
 use crate::domain::operation::StockKey;
 use crate::domain::request::RequestId;
 use crate::repository::error::RepositoryError;
 
-static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("../take.lua")));
+static TAKE_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("../take.lua")));
 
 /// An order on its way to Redis.
 #[derive(Debug)]
@@ -20,27 +20,27 @@ pub(crate) struct NewOrder {
     /// Its changes, as the stream has them. Empty if it only asks whether units are missing, and
     /// must not be placed.
     pub(crate) text: String,
-    pub(crate) shares: Vec<Share>,
+    pub(crate) shares: Vec<RecordShare>,
 }
 
 /// The result of an order.
 #[derive(Debug)]
-pub(crate) enum Taken {
+pub(crate) enum TakeResult {
     /// The units are promised. The records are those before the order.
     Placed(Vec<CachedRow>),
     /// A record has too few units.
-    Short(Vec<CachedRow>),
+    TooFewUnits(Vec<CachedRow>),
     /// Redis knows the request id.
-    Known,
+    KnownId,
     /// A record has to be loaded.
-    Unusable,
+    NeedsLoad,
     /// The stream is full.
-    Full,
+    StreamFull,
 }
 
 /// The units that an order takes of a record, in the epoch in which Redis promises them.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Share {
+pub(crate) struct RecordShare {
     pub(crate) key: StockKey,
     pub(crate) epoch: u64,
     pub(crate) units: u64,
@@ -49,24 +49,24 @@ pub(crate) struct Share {
 impl ResidentRedis {
     /// Returns the outcome of each order: [`RepositoryError::ResidentUnavailable`] if nothing was
     /// done, and [`RepositoryError::ResidentUnknown`] if the response was lost.
-    pub(crate) async fn take(
+    pub(crate) async fn take_orders(
         self: Arc<Self>,
         orders: Vec<NewOrder>,
-    ) -> Vec<Result<Taken, RepositoryError>> {
+    ) -> Vec<Result<TakeResult, RepositoryError>> {
         let (mut records, mut index) = (Vec::new(), HashMap::new());
-        for Share { key, epoch, .. } in orders.iter().flat_map(|order| &order.shares) {
+        for RecordShare { key, epoch, .. } in orders.iter().flat_map(|order| &order.shares) {
             index.entry((*key, *epoch)).or_insert_with(|| {
                 records.push((*key, *epoch));
                 records.len() - 1
             });
         }
-        let index = |share: &Share| index[&(share.key, share.epoch)];
+        let index = |share: &RecordShare| index[&(share.key, share.epoch)];
         let mut is_sent = false;
-        let response = self.run(async |commands, run_id| {
-            let mut call = SCRIPT.key((ORDERS, REQUESTS));
-            call.arg((run_id, self.most_orders));
+        let response = self.with_connection(async |commands, run_id| {
+            let mut call = TAKE_SCRIPT.key((ORDERS_STREAM_KEY, REQUEST_IDS_KEY));
+            call.arg((run_id, self.max_backlog));
             for (key, epoch) in &records {
-                call.key(hash(*key)).arg(epoch);
+                call.key(hash_key(*key)).arg(epoch);
             }
             for order in &orders {
                 call.arg((order.id.as_str(), &order.text, order.shares.len()));
@@ -85,7 +85,7 @@ impl ResidentRedis {
             Err(error) => {
                 return orders
                     .iter()
-                    .map(|it| Err(it.failure(&error, is_sent)))
+                    .map(|order| Err(order.classify_error(&error, is_sent)))
                     .collect();
             }
         };
@@ -93,19 +93,19 @@ impl ResidentRedis {
             let before = order
                 .shares
                 .iter()
-                .map(|it| rows[index(it)].clone())
+                .map(|share| rows[index(share)].clone())
                 .collect();
             Ok(match word {
                 "placed" => {
                     for share in &order.shares {
                         rows[index(share)].pending += share.units;
                     }
-                    Taken::Placed(before)
+                    TakeResult::Placed(before)
                 }
-                "short" => Taken::Short(before),
-                "known" => Taken::Known,
-                "full" => Taken::Full,
-                _ => Taken::Unusable,
+                "short" => TakeResult::TooFewUnits(before),
+                "known" => TakeResult::KnownId,
+                "full" => TakeResult::StreamFull,
+                _ => TakeResult::NeedsLoad,
             })
         };
         orders.iter().zip(words.split(' ')).map(outcome).collect()
@@ -115,7 +115,7 @@ impl ResidentRedis {
 impl NewOrder {
     /// Only the first write of the script can be rejected, so a server that responds with an error
     /// has done nothing.
-    fn failure(&self, error: &RepositoryError, is_sent: bool) -> RepositoryError {
+    fn classify_error(&self, error: &RepositoryError, is_sent: bool) -> RepositoryError {
         match error.clone() {
             RepositoryError::ResidentUnavailable { source }
                 if is_sent && source.code().is_none() =>

@@ -14,10 +14,10 @@ async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
     let mut old = connector.get().await.unwrap();
-    old.report(&lost());
+    old.report_error(&lost());
     let new = connector.get().await.unwrap();
     assert_eq!(new.run_id, old.run_id);
-    assert_ne!(new.number, old.number);
+    assert_ne!(new.client_id, old.client_id);
     redis::cmd("SET")
         .arg("late")
         .arg("1")
@@ -26,8 +26,8 @@ async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
         .unwrap_err();
     assert!(redis.keys("late").await.is_empty());
     // Let a second caller report the old connection as broken. The new connection must stay in use.
-    old.report(&lost());
-    assert_eq!(connector.get().await.unwrap().number, new.number);
+    old.report_error(&lost());
+    assert_eq!(connector.get().await.unwrap().client_id, new.client_id);
 }
 
 /// The client notices the end of a server before it sends anything. That tells a rejection from an
@@ -54,7 +54,7 @@ async fn a_redis_server_demoted_to_replica_is_not_used_until_it_is_promoted() {
         .unwrap();
     let script = redis::Script::new("return redis.call('SET', 'a', '1')");
     let rejected: redis::RedisResult<()> = script.invoke_async(&mut old.link.commands).await;
-    old.report(&rejected.unwrap_err());
+    old.report_error(&rejected.unwrap_err());
     assert!(
         connector
             .get()

@@ -1,11 +1,12 @@
-//! A second way to read and write in a transaction, which exists only because released versions
-//! have promised it.
+//! A second way to read and write in a transaction, kept only because it is part of the released
+//! API.
 //!
 //! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::decide`],
 //! [`UnitOfWork::finish`] and [`Transaction::save`]. These are private, so their types can grow.
 //! The public methods here let another program build its own repository, and such programs must
-//! keep compiling. Each method converts its released types, and calls the engine's way. These types
-//! have no room for notes, customers or the totals of holds, so that data is left out.
+//! keep compiling. Each method converts from or to the released types, and calls the engine's
+//! method. Those types have no fields for notes, customers or the totals of holds, so that data is
+//! left out.
 //!
 //! NOTE: new code must not call these methods. The only caller in this crate is the resident
 //! repository, when it moves the journal of the first release into the database. That journal has
@@ -25,7 +26,7 @@ use crate::domain::request::{Change, OrderId, Request};
 use crate::domain::unit_of_work::{Answer, Changeset, Rejection, UnitOfWork, Writes};
 use crate::store::{LockWait, StoreError, Transaction};
 
-/// The key of a hold: the number of the record, and the order.
+/// Identifies a hold by the database id of its record and by its order.
 type HoldKey = (u64, OrderId);
 
 impl UnitOfWork {
@@ -84,8 +85,9 @@ impl UnitOfWork {
 }
 
 impl Transaction {
-    /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are
-    /// still locked then. The transaction continues, and may have locked some of the rows.
+    /// Like [`lock_rows`](Self::lock_rows), but waits at most 300 ms in total. Returns `None` if
+    /// some rows are still locked after that. The transaction continues, and may have locked some
+    /// of the rows.
     pub async fn lock_rows_soon(
         &mut self,
         keys: &[StockKey],

@@ -1,4 +1,4 @@
-//! Runs the transactions that change stock. A [`Job`] goes down, and a [`JobResult`] comes up.
+//! Runs the transactions that change stock. Callers submit a [`Job`] and get back a [`JobResult`].
 //!
 //! - `commit_loop`: the waiting jobs, and the task that puts them into shared transactions
 //! - `leases`: which record has a lease
@@ -8,8 +8,8 @@
 //! - `lost_commit`: the outcome of a COMMIT without a response
 //! - `waits`: what a request has waited for
 //!
-//! Three loops can retry a request. Each has its own cause, and the inner ones end before the outer
-//! one goes on:
+//! Three loops can retry a request. Each has its own cause, and an inner loop finishes before the
+//! loop around it continues:
 //!
 //! ```text
 //! repository/whole_order.rs   the order has holds in rows that the job has not named     8 attempts
@@ -42,7 +42,7 @@ pub(crate) use self::waits::{Timeline, Wait, Waits};
 use crate::metrics::Meters;
 use crate::store::{LockWait, Store};
 
-/// How long a job waits in the commit loop unless [`Engine::wait`] says otherwise.
+/// How long a job waits in the commit loop unless [`Engine::with_queue_timeout`] changes it.
 const DEFAULT_QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How jobs become transactions.
@@ -55,7 +55,7 @@ pub(crate) enum TransactionMode {
     Shared { locks: Option<(Redlock, Queuing)> },
 }
 
-/// Changes records on a store. Clones share everything.
+/// Runs jobs against a store. Clones share the same runner and commit loop.
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
     runner: Arc<TransactionRunner>,
@@ -104,8 +104,8 @@ impl Engine {
         }
     }
 
-    /// Runs a job in a transaction of its own. While one of its keys is taken, the job waits
-    /// without locking its rows.
+    /// Runs a job in a transaction of its own. If another open transaction has inserted one of the
+    /// job's unique keys, the job waits without keeping its rows locked.
     async fn run_alone(&self, job: &Job) -> JobResult {
         let leases = Leases::new();
         loop {

@@ -20,8 +20,8 @@ pub(crate) fn reached(name: &str) {
     planted(name);
 }
 
-/// Plants the bugs that are named in `STOCK_BUGS`, separated by commas. For processes that a test
-/// cannot reach otherwise.
+/// Plants the bugs that are named in `STOCK_BUGS`, separated by commas. Tests use this for
+/// processes whose failpoints they cannot set directly.
 pub(crate) fn plant() {
     #[cfg(feature = "failpoints")]
     for bug in std::env::var("STOCK_BUGS")

@@ -6,10 +6,10 @@ use std::task::{Context, Poll};
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
-/// Runs in the task of its caller. Only a future that is dropped before its end costs a task of its
-/// own.
+/// Runs a future in the caller's task, and spawns a task for it only if it is dropped before it
+/// completes.
 pub(crate) struct FinishOnDrop<T: Send + 'static> {
-    /// `None` after the end, and after a panic.
+    /// `None` once the future has completed or panicked.
     work: Option<BoxFuture<'static, T>>,
     runtime: Handle,
 }

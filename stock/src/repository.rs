@@ -1,7 +1,7 @@
 //! The trait for creating, reading and changing stock records.
 //!
 //! The implementations differ in how they order concurrent changes of a record. They can all share
-//! one database, because they all write alike: they change rows in memory
+//! one database, because they all write the same way: they change rows in memory
 //! ([`UnitOfWork`](crate::domain::unit_of_work::UnitOfWork)), and write them together with the log
 //! entries in one transaction, if the versions are still the same.
 
@@ -63,7 +63,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         Box::pin(public_view(run_order(self, order)))
     }
 
-    /// Like `apply`, but a failure has more details, such as the rejected line. The repositories of
+    /// Like `apply`, but its error has more details, such as the rejected line. The repositories of
     /// this crate implement `run`, and their `apply` converts its result.
     #[doc(hidden)]
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
@@ -71,7 +71,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     }
 
     /// Runs background jobs that share a record, in one transaction where the repository can.
-    /// Returns their verdicts in the same order.
+    /// Returns their results in the same order.
     #[doc(hidden)]
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         let results = stream::iter(jobs).map(|job| self.run(job));
@@ -134,7 +134,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     }
 }
 
-/// Converts a verdict into the result type of the public API.
+/// Awaits a job, and converts its result into the type that the public API returns.
 pub(crate) async fn public_view(
     result: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {

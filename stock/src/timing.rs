@@ -1,13 +1,16 @@
-//! The time limits of the write path that depend on each other. The assertions at the end say how.
+//! The time limits of the write path that depend on each other. The assertions at the end spell out
+//! those dependencies.
 
 use std::time::Duration;
 
-/// The default time of a lease. The server ends a silent session one second later, which frees the
-/// rows of a frozen instance. `STOCK_LOCK_TTL` does not move that limit: other instances wait for
-/// its rows, and never for its leases.
+/// The default TTL of a lease. The database server closes a session that has been idle for one
+/// second longer than this, which frees the rows of a frozen instance. `STOCK_LOCK_TTL` does not
+/// change that timeout, because other instances wait only for a frozen instance's rows, never for
+/// its leases.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
-/// The two row waits in milliseconds, as literals for the text of a statement.
+/// The short and the medium wait for row locks, in milliseconds. They are literals so that
+/// `concat!` can put them into SQL text.
 macro_rules! row_wait_millis {
     (short) => {
         300
@@ -17,8 +20,8 @@ macro_rules! row_wait_millis {
     };
 }
 
-/// Begins a `SELECT` with one of these waits as its time limit. MariaDB reads the first comment,
-/// and MySQL the second.
+/// Expands to the start of a `SELECT` that has one of these waits as its time limit. MariaDB reads
+/// the first comment, and MySQL the second.
 macro_rules! select_within {
     ($wait:ident) => {
         concat!(
@@ -34,7 +37,7 @@ macro_rules! select_within {
 
 pub(crate) use {row_wait_millis, select_within};
 
-/// How long a shared transaction waits for locked rows. Then it goes on with the free ones.
+/// How long a shared transaction waits for locked rows before it continues with just the free ones.
 const SHORT_ROW_WAIT: Duration = Duration::from_millis(row_wait_millis!(short));
 
 /// How long a transaction waits for rows that were locked at the first attempt, by transactions
@@ -49,7 +52,7 @@ pub(crate) const SHARED_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 /// backup or an `ALTER TABLE`.
 pub(crate) const QUEUED_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long the store waits for a response of the database. Then it closes the connection.
+/// How long the store waits for the database to respond before it closes the connection.
 pub(crate) const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// How long a forwarded request waits for a record's lease. All requests of a message share one
@@ -57,11 +60,11 @@ pub(crate) const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
 /// back, and waits for the lease itself.
 pub(crate) const FORWARDED_LEASE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// How long a forwarded request may wait for its transaction. Then the sender gets it back.
+/// How long a forwarded request may wait for its transaction before it is returned to the sender.
 pub(crate) const FORWARDED_QUEUE_WAIT: Duration = Duration::from_millis(600);
 
-/// How long a sender waits for the writer. Then the sender raises the fence, and commits its
-/// requests itself.
+/// How long a sender waits for the writer before it raises the forwarding fence and commits its own
+/// requests.
 pub(crate) const WRITER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often an instance with busy records asks the lock nodes who the writer is.

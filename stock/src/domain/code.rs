@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-/// Makes the enum and its functions from one list: variant, HTTP status, name, meaning.
+/// Generates `Code` and its methods from a list that gives each code's variant, HTTP status, name
+/// and meaning.
 macro_rules! codes {
     ($($code:ident $status:literal $name:literal $meaning:literal,)*) => {
         /// Names a kind of error. The names never change.

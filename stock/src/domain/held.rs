@@ -3,7 +3,7 @@
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::Operation;
 
-/// Units that orders hold, of one hold or of all holds of a record.
+/// The units in one order's hold, or the total over all holds of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Held {
     /// Ordered, but not paid yet.
@@ -42,7 +42,7 @@ impl Held {
         self.locked <= levels.locked() && self.reserved <= levels.reserved()
     }
 
-    /// The units from which `operation` takes, and their name.
+    /// Returns the level that `operation` takes units from: its number of units and its name.
     pub(super) fn source_level(self, operation: Operation) -> (u64, &'static str) {
         match operation {
             Operation::Release | Operation::Deduct => (self.reserved, "reserved"),

@@ -75,8 +75,8 @@ pub struct Hold {
     pub state: HoldState,
     /// When the locked units expire.
     pub expiry: Expiry,
-    /// Whether its locked units have expired, and since then neither this record nor the whole
-    /// order was locked again. Units that were paid by then are still held.
+    /// Whether the hold's locked units have expired, and neither this record nor the whole order
+    /// has been locked again since. Units that were paid for before the expiry are still held.
     pub lapsed: bool,
 }
 
@@ -124,7 +124,8 @@ impl Hold {
         Some(change)
     }
 
-    /// The hold after a change. `hold` is `None` if the order had none.
+    /// Returns the order's hold after `change`. `hold` is `None` if the order had no hold on this
+    /// record.
     fn after_change(
         hold: Option<&Self>,
         stock_id: u64,
@@ -170,7 +171,8 @@ impl Hold {
         })
     }
 
-    /// The error for a request of more units than the order holds, or still holds.
+    /// Returns the error for a request that needs more units than the order holds, possibly because
+    /// some have expired.
     fn exceeded_error(&self, operation: Operation, quantity: u64) -> Refusal {
         let order_id = self.order_id.clone();
         match operation {
@@ -186,7 +188,8 @@ impl Hold {
         }
     }
 
-    /// The hold of an order that holds no units. Only a lock opens it.
+    /// Opens a hold for an order that currently holds no units of this record. Fails unless the
+    /// change is a lock.
     fn open(
         closed: Option<&Self>,
         stock_id: u64,

@@ -1,7 +1,7 @@
 //! A hold with its totals: what has become of its units.
 //!
-//! An order remembers its expired units as *lost*, so that a late payment can take them again. A
-//! new lock of the variant makes up for lost units, in whichever warehouse it happens.
+//! An order remembers its expired units as *lost*, so that a late payment can take them again.
+//! Locking the variant again, in any warehouse, makes up for lost units.
 //!
 //! A transaction may write only the holds of the records that it has locked. Suppose two units
 //! expire in warehouse 0, and the order locks one again in warehouse 1. The first hold keeps `lost
@@ -11,7 +11,7 @@ use crate::domain::hold::{Hold, HoldState};
 use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
 use crate::domain::request::{Change, Customer};
 
-/// A hold, with the columns that the frozen [`Hold`] has no room for.
+/// A hold plus its newer columns, which cannot be added to [`Hold`] because that type is public.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HoldRow {
     pub(crate) hold: Hold,
@@ -19,16 +19,16 @@ pub(crate) struct HoldRow {
     pub(crate) product_id: Id,
     /// The customer of its order, as it was read.
     pub(crate) customer: Option<Customer>,
-    /// `None` for good once an older version has written the hold.
+    /// Becomes `None` permanently once an older version of this program has written the hold.
     pub(crate) totals: Option<Totals>,
-    /// The total of all locks that are known.
+    /// The total number of units that the order is known to have locked in this record.
     pub(crate) ordered: u64,
-    /// Whether a lock of the whole order may have written the hold. That fixes the order's
-    /// customer.
+    /// Whether a lock of the whole order may have written this hold. Such a lock decides who the
+    /// order's customer is.
     pub(crate) is_placed: bool,
 }
 
-/// The units that have left a hold, by their way.
+/// How many units have left a hold, broken down by what happened to them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Totals {
     pub(crate) shipped: u64,
@@ -51,7 +51,7 @@ pub(crate) struct LostLine {
 }
 
 impl From<Hold> for HoldRow {
-    /// Nothing is known beyond the hold.
+    /// Wraps a bare hold, whose product, customer and totals are unknown.
     fn from(hold: Hold) -> Self {
         Self {
             product_id: Id::default(),
@@ -65,8 +65,8 @@ impl From<Hold> for HoldRow {
 }
 
 impl HoldRow {
-    /// The row after a change that has made `hold`. `before` has the order's holds of that variant,
-    /// sorted by warehouse.
+    /// Returns the row for `hold`, which is the result of `change`. `before` contains the order's
+    /// holds of that variant before the change, sorted by warehouse.
     pub(super) fn after_change(
         before: &[&Self],
         hold: Hold,
@@ -110,7 +110,7 @@ impl HoldRow {
         totals.shipped.saturating_sub(totals.returned)
     }
 
-    /// The units that count towards a limit.
+    /// The units of this hold that count towards the customer's purchase limit.
     pub(super) fn units_toward_limit(&self) -> u64 {
         match self.totals {
             Some(_) => self.hold.held.locked + self.hold.held.reserved + self.returnable_units(),
@@ -118,8 +118,8 @@ impl HoldRow {
         }
     }
 
-    /// Whether the hold has paid units, or has had some. Without totals, a closed hold may have
-    /// been shipped.
+    /// Whether the hold has paid units or has shipped some. If its totals are unknown, a closed
+    /// hold counts too, because it may have been shipped.
     pub(super) fn may_be_paid(&self) -> bool {
         let was_shipped = self
             .totals
@@ -129,7 +129,8 @@ impl HoldRow {
         self.hold.held.reserved > 0 || was_shipped
     }
 
-    /// Whether the hold has a part in the lost units of its variant.
+    /// Whether this hold affects the count of its variant's lost units, because it has lost or
+    /// replaced some.
     pub(crate) fn has_losses(&self) -> bool {
         self.totals
             .is_some_and(|totals| totals.lost > 0 || totals.replaced > 0)
@@ -137,8 +138,8 @@ impl HoldRow {
 }
 
 impl Totals {
-    /// The totals after a change that is no lock. `None` if one of them would be too large for
-    /// JSON.
+    /// Returns the totals after any change other than a lock, or `None` if a total would be too
+    /// large for JSON.
     fn after_change(mut self, change: &Change) -> Option<Self> {
         let units = change.quantity.get();
         let total = match change.operation {
@@ -176,8 +177,8 @@ pub(super) fn lost_units(holds: &[&HoldRow]) -> Vec<u64> {
     lost
 }
 
-/// Says in words what has become of the order with these holds. `None` if all its units are still
-/// locked.
+/// Describes what happened to the units of the order with these holds, for use in an error message.
+/// Returns `None` if all its units are still locked.
 pub(crate) fn history(holds: &[HoldRow]) -> Option<String> {
     if holds.is_empty() {
         return Some("the order is unknown".to_owned());

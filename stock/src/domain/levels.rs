@@ -72,7 +72,7 @@ impl StockLevels {
         self.reserved
     }
 
-    /// The stock that is left if `quantity` available units are gone.
+    /// Returns the stock that would remain after removing `quantity` available units.
     pub(crate) fn stock_without(self, quantity: Quantity) -> Result<Quantity, LevelsError> {
         let quantity = quantity.get();
         if quantity > self.available {

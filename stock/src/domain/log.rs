@@ -67,18 +67,19 @@ impl LogEntry {
     }
 }
 
-/// Everything that a writer stores of one change. [`LogEntry`] is frozen, so new columns go here.
+/// Everything that the log stores about one change. [`LogEntry`] is public and cannot gain fields,
+/// so new columns go here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) change: LogEntry,
     pub(crate) note: Note,
-    /// Only in the first entry of the lock of a whole order: what the order had lost then.
+    /// The units that the order had lost at that time. Set only in the first entry that a lock of
+    /// a whole order writes.
     pub(crate) lost_lines: Vec<LostLine>,
 }
 
 impl Entry {
-    /// Whether this entry was written for a change that asked for the same, in a request with this
-    /// fingerprint.
+    /// Whether this entry was written for an identical change, in a request with this fingerprint.
     pub(crate) fn matches(&self, change: &Change, fingerprint: Option<&str>) -> bool {
         self.change.is_of(change) && self.note == change.note_in(fingerprint)
     }
@@ -134,7 +135,7 @@ impl From<NotedEntry> for LoggedEntry {
 pub struct LogSummary {
     /// The number of changes. The entry of version 0 is the creation, and is not counted.
     pub entries: u64,
-    /// The number of errors in the chain: an entry that does not begin where the previous one
+    /// The number of errors in the chain: an entry that does not start where the previous one
     /// ended, a missing version, or an entry under an older lease than before.
     pub breaks: u64,
     /// The sum of all deducted units.
@@ -143,7 +144,7 @@ pub struct LogSummary {
     pub next_version: u64,
     /// The levels after the last entry.
     pub levels: Option<StockLevels>,
-    /// The largest token.
+    /// The largest fencing token seen so far.
     fence: u64,
 }
 

@@ -23,12 +23,12 @@ impl Reason {
         validate_text("reason", text, MAX_REASON).map(Self)
     }
 
-    /// The reason of a removal that names none.
+    /// The reason that is logged for a removal if the caller gives none.
     pub(crate) fn default_for_removal() -> Self {
         Self("removed".into())
     }
 
-    /// The reason of a return that names none.
+    /// The reason that is logged for a return if the caller gives none.
     pub(crate) fn default_for_return() -> Self {
         Self("returned".into())
     }
@@ -84,7 +84,7 @@ impl fmt::Display for Reference {
     }
 }
 
-/// What the log has of a change beside its entry.
+/// The extra details of a change that the log stores alongside its entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Note {
@@ -92,18 +92,18 @@ pub struct Note {
     pub reason: Option<Reason>,
     /// The document that belongs to the change.
     pub reference: Option<Reference>,
-    /// What the request asked for, if the entry does not show it. A retry is compared with it.
+    /// The details of the request that the log entry does not show. A retry must match them.
     pub(crate) asked: Option<String>,
 }
 
 impl Note {
-    /// `None` if the note says nothing.
+    /// Returns the note, or `None` if none of its fields is set.
     pub(crate) fn non_empty(self) -> Option<Self> {
         (self != Self::default()).then_some(self)
     }
 }
 
-/// Why a text is no reason or reference.
+/// Why a text is not a valid reason or reference.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{field}` {fault}; expected 1 to {limit} characters without control characters")]
 pub struct InvalidText {

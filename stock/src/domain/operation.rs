@@ -34,7 +34,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// Every operation, in the order an order lives through them.
+    /// Every operation, in the sequence of an order's life cycle.
     pub const ALL: [Self; 7] = [
         Self::Lock,
         Self::Unlock,
@@ -227,7 +227,7 @@ impl FromStr for StockKey {
     }
 }
 
-/// The error for a text that is no record key.
+/// The error for a text that is not a valid record key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "expected a record as VARIANT/WAREHOUSE, such as 42/0, with each id from 0 to {}",

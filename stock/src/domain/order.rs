@@ -1,7 +1,8 @@
 //! Requests for whole orders: lock its lines, or move what it holds.
 //!
 //! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) applies them.
-//! They are turned into the seven operations while the rows are locked, and the log has those.
+//! While the rows are locked, each request is translated into the seven basic operations, and those
+//! are what the log records.
 
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -80,7 +81,7 @@ pub struct OrderLine {
     pub warehouse_ids: Vec<Id>,
     /// The number of units.
     pub quantity: Quantity,
-    /// A warehouse is passed over if fewer units would stay available there.
+    /// A warehouse is skipped if fewer than this many units would stay available there.
     pub keep: Option<Quantity>,
     /// A lock is rejected if the customer would then have more units of the product. Other verbs
     /// ignore it.
@@ -114,7 +115,7 @@ impl OrderLine {
         self
     }
 
-    /// The lock of this line, without its order.
+    /// Converts this line into a `lock` change that has no order id yet.
     pub(crate) fn change(&self) -> Result<Change, InvalidRequest> {
         let mut change =
             Change::lock_in_first_of(self.variant_id, &self.warehouse_ids, self.quantity)?;
@@ -124,7 +125,7 @@ impl OrderLine {
         Ok(change)
     }
 
-    /// The units that this line moves.
+    /// Validates this line and converts it into the units that a move or a return takes.
     fn to_portion(&self) -> Result<Portion, InvalidRequest> {
         let count = self.warehouse_ids.len();
         if count > MAX_WAREHOUSES {
@@ -163,7 +164,7 @@ impl OrderRequest {
         self
     }
 
-    /// The record of each line, in its first warehouse.
+    /// Returns the record of each line, using the first warehouse that the line names.
     pub(crate) fn line_keys(&self) -> Vec<StockKey> {
         let lines = match &self.verb {
             Verb::Lock { lines, .. } => lines,
@@ -176,7 +177,8 @@ impl OrderRequest {
         lines.iter().map(key).collect()
     }
 
-    /// The request for a repository. It names the records of lines, but not yet those of holds.
+    /// Builds the [`Request`] that a repository runs. It names the records of the lines, but not
+    /// yet the records of the order's holds.
     pub(crate) fn request(&self) -> Result<Request, InvalidRequest> {
         let customer = self.customer.as_deref().map(Customer::new).transpose()?;
         let changes = match &self.verb {

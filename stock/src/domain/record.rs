@@ -32,7 +32,7 @@ impl StockRecord {
 pub struct StockRow {
     /// The record.
     pub record: StockRecord,
-    /// The largest fencing token of all its writers, or 0.
+    /// The largest fencing token with which the row has been written, or 0.
     pub fence: u64,
     /// The units that open holds have locked and reserved.
     pub held: Held,

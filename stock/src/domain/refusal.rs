@@ -41,7 +41,7 @@ pub enum Refusal {
     VersionConflict { version: u64, expected: u64 },
     #[error("the record has {stock} units on hand, not {expected}: count them again")]
     StockConflict { stock: u64, expected: u64 },
-    /// The hold was paid, prolonged or ended before it could expire.
+    /// The hold was paid, extended or ended before it could expire.
     #[error("the hold of order {order_id} has changed")]
     HoldChanged { order_id: OrderId },
     #[error(
@@ -92,7 +92,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The order whose holds lack the units, if that is the cause.
+    /// Returns the order, if the change was rejected because that order holds too few units.
     pub(crate) fn order_id(&self) -> Option<&OrderId> {
         match self {
             Self::HoldNotFound { order_id }

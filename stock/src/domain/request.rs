@@ -36,7 +36,7 @@ pub struct Request {
 pub(crate) enum ResidentAccess {
     Denied,
     AnyEpoch,
-    /// Those that are in one of these epochs.
+    /// Only records whose current epoch is one of these.
     InEpochs(Vec<u64>),
 }
 
@@ -109,7 +109,7 @@ impl Request {
         keys
     }
 
-    /// Adds records that a request for a whole order must lock.
+    /// Adds more records whose rows must be locked. Applies only to a request for a whole order.
     pub(crate) fn lock_also(&mut self, keys: &[StockKey]) {
         if let Some(order) = &mut self.order {
             order.keys.extend(keys);
@@ -137,8 +137,8 @@ impl Request {
         self.order_kind()?.customer()
     }
 
-    /// A digest of what the request asks for and its log entries do not show. `None` if they show
-    /// everything.
+    /// Returns a digest of the details of the request that its log entries do not show, or `None`
+    /// if the entries show everything.
     pub(crate) fn fingerprint(&self) -> Option<String> {
         self.order.as_ref()?.fingerprint(&self.changes)
     }

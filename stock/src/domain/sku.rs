@@ -11,7 +11,8 @@ pub const MAX_SKU: usize = 128;
 /// How many characters of an invalid SKU its error quotes.
 const MAX_QUOTED_CHARS: usize = 40;
 
-/// Another name of a variant: 1 to 128 bytes of UTF-8, without control characters and outer spaces.
+/// Another name of a variant: 1 to 128 bytes of UTF-8, without control characters or surrounding
+/// spaces.
 ///
 /// SKUs are compared byte by byte. A variant has at most one. If it is renamed, its former SKUs
 /// still name it.
@@ -69,7 +70,7 @@ impl Borrow<str> for Sku {
     }
 }
 
-/// The error for a text that is no SKU. It quotes the first characters.
+/// The error for a text that is not a valid SKU. It quotes the start of the text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the SKU {start:?} {reason}; expected 1 to {MAX_SKU} bytes without control characters or \
@@ -81,7 +82,7 @@ pub struct InvalidSku {
 }
 
 impl InvalidSku {
-    /// The message without the text.
+    /// Returns the error message without quoting the invalid SKU.
     #[cfg(feature = "service")]
     pub(crate) fn cause(&self) -> String {
         format!(

@@ -33,15 +33,15 @@ pub(crate) use self::full_answer::FullAnswer;
 pub(crate) use self::rejection::Rejected;
 pub use self::rejection::Rejection;
 
-/// The rows that were read, and their changes. A row that is not here does not exist in the
-/// database.
+/// The rows that a transaction has read, and the changes made to them so far. A row that is missing
+/// here is treated as missing from the database.
 #[derive(Debug, Clone, Default)]
 pub struct UnitOfWork {
     state: State,
     /// The entries that were in the log already, followed by those of the new changes.
     entries: Vec<Entry>,
     first_new_entry: usize,
-    /// The entries of each request that was applied.
+    /// The range in `entries` that belongs to each applied request.
     entries_by_request: HashMap<RequestId, Range<usize>>,
 }
 
@@ -119,7 +119,7 @@ impl UnitOfWork {
         })
     }
 
-    /// What a new request changes.
+    /// Works out what a new request would change, without modifying the state.
     fn draft_edits(&self, request: &Request) -> Result<Edits, Rejected> {
         for (line, change) in request.changes.iter().enumerate() {
             self.check_preconditions(change)
@@ -133,12 +133,12 @@ impl UnitOfWork {
         Ok(draft.edits)
     }
 
-    /// The number of a record in the database. `None` if there is no such record.
+    /// Returns the database id of a record, or `None` if there is no such record.
     pub(crate) fn record_id(&self, key: StockKey) -> Option<u64> {
         Some(self.state.rows.get(&key)?.current.record.id)
     }
 
-    /// The present state of those of these records that exist and are not resident.
+    /// Returns the current state of these records, skipping any that are missing or resident.
     pub(crate) fn current_records(&self, keys: &[StockKey]) -> Vec<StockRecord> {
         let rows = keys.iter().filter_map(|key| self.state.rows.get(key));
         rows.filter(|tracked| tracked.current.resident_epoch.is_none())
@@ -175,7 +175,7 @@ impl UnitOfWork {
         }
     }
 
-    /// Compares version and stock of the record with those that the caller expects.
+    /// Checks that the record has the version and the stock that the caller expects.
     fn check_preconditions(&self, change: &Change) -> Result<(), Rejection> {
         let key = change.key;
         // Skip the check if the record is missing. Applying the change reports that error later.
@@ -198,8 +198,8 @@ impl UnitOfWork {
         Err(Rejection::refused(key, reason))
     }
 
-    /// The records of the first response, from the entries that the log has under the id of the
-    /// request.
+    /// Rebuilds the records of the original response from the log entries that have this request's
+    /// id.
     fn replay_records(
         &self,
         request: &Request,
@@ -266,7 +266,7 @@ fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rej
     apply_all(draft, &changes)
 }
 
-/// Whether the request asks for the same as the one that wrote these entries.
+/// Whether the request is identical to the one that wrote these log entries.
 fn is_retry(request: &Request, entries: &[Entry]) -> bool {
     let fingerprint = request.fingerprint();
     let order = request.order.as_deref();
@@ -301,7 +301,7 @@ pub(crate) struct Changeset {
     pub(crate) entries: Vec<Entry>,
     /// Changed and new holds.
     pub(crate) holds: Vec<HoldRow>,
-    /// The customers that orders have got, and the checks of their limits.
+    /// New rows that link orders to customers and record limit checks.
     pub(crate) customer_rows: Vec<CustomerRow>,
 }
 

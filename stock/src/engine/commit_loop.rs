@@ -5,10 +5,11 @@
 //!
 //! If another process keeps the rows of a job locked, that process is probably frozen. Such jobs
 //! wait separately. Every few milliseconds a transaction tries them again, without waiting for any
-//! row. A job also pauses while such a process has one of its unique keys.
+//! row. A job also pauses if such a process has inserted one of the job's unique keys without
+//! committing.
 //!
-//! A forwarded job never waits long, because the other jobs of its message would wait with it. It
-//! fails instead, and its sender runs it.
+//! A job that another instance has forwarded never waits long, because it would hold up the other
+//! jobs in the same message. It fails instead, and the sending instance runs it itself.
 
 mod queue;
 mod queued;
@@ -37,24 +38,24 @@ use crate::store::LockWait;
 use crate::store::conflict::Cause;
 use crate::timing::FORWARDED_LEASE_TIMEOUT;
 
-/// The most changes in one transaction. A larger transaction takes longer, without raising the
-/// throughput.
+/// The maximum number of changes in one transaction. A larger transaction would take longer without
+/// raising throughput.
 const MAX_CHANGES_PER_TRANSACTION: usize = 2_000;
 
-/// How many jobs may wait.
+/// While this many jobs are waiting, new ones are rejected as overloaded.
 const MAX_WAITING_JOBS: usize = 32_768;
 
 /// The longest wait for more jobs before a transaction starts.
 ///
-/// The clients of one transaction get their responses at once, and often send their next requests
-/// at once. Without the wait, the fastest client would get a transaction of its own, and all others
-/// would wait behind it.
+/// The clients of one transaction get their responses at the same time, and often send their next
+/// requests at the same time too. Without the wait, the fastest client would get a transaction of
+/// its own, and all others would wait behind it.
 const GATHER_TIMEOUT: Duration = Duration::from_micros(200);
 
 /// A job fails when it has lost this many leases.
 const MAX_LOST_LEASES: u32 = 3;
 
-/// How often unused leases and late jobs are checked while nothing else happens.
+/// How often the loop checks for unused leases and overdue jobs when nothing else wakes it.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The jobs of one transaction.
@@ -72,13 +73,13 @@ enum JobFilter {
     WithoutStuckRows,
 }
 
-/// The state of the task.
+/// The state of the task that queues jobs and starts their transactions.
 struct CommitLoop {
     runner: Arc<TransactionRunner>,
     arrivals: mpsc::UnboundedReceiver<QueuedJob>,
     waiting: Vec<QueuedJob>,
     leases: LeaseKeeper,
-    /// The transaction under way.
+    /// The running transaction, if any. There is at most one.
     transaction: JoinSet<(SelectedJobs, Vec<JobOutcome>)>,
     /// How many jobs the last transaction had.
     last_job_count: usize,
@@ -107,7 +108,7 @@ impl CommitLoop {
         }
     }
 
-    /// Runs until it is closed or its queue is dropped, and every job has its verdict.
+    /// Runs until the queue has been closed or dropped and every job has received its result.
     async fn run(mut self, closing: CancellationToken) {
         let mut tick = tokio::time::interval(HOUSEKEEPING_INTERVAL);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -171,8 +172,8 @@ impl CommitLoop {
         }
     }
 
-    /// Receives new jobs until as many wait as the last transaction had, or until `GATHER_TIMEOUT`
-    /// has passed.
+    /// Receives new jobs until the queue has as many as the last transaction had, or until
+    /// `GATHER_TIMEOUT` has passed.
     async fn gather_jobs(&mut self) {
         let started = Instant::now();
         loop {
@@ -203,7 +204,8 @@ impl CommitLoop {
         });
     }
 
-    /// Chooses the jobs for stuck rows if their retry is due, and otherwise all others.
+    /// Chooses the jobs for the next transaction: those with stuck rows if their retry is due, or
+    /// else the remaining ones.
     fn select_jobs(&mut self, now: Instant) -> SelectedJobs {
         if self.stuck_rows.start_retry_if_due(now) {
             let retry = self.take_jobs(JobFilter::WithStuckRows, now);
@@ -280,8 +282,8 @@ impl CommitLoop {
         admission
     }
 
-    /// Hands out the verdicts of a transaction. Jobs that could not begin go back to the front of
-    /// the queue.
+    /// Sends the results of a finished transaction to the callers. Jobs that could not begin go
+    /// back to the front of the queue.
     fn finish_transaction(&mut self, finished: SelectedJobs, outcomes: Vec<JobOutcome>) {
         let is_retry = finished.lock_wait == LockWait::None;
         let mut tried = HashSet::new();
@@ -347,7 +349,7 @@ impl CommitLoop {
         true
     }
 
-    /// Tells the waiting jobs how a request for a lease has ended.
+    /// Applies the result of a lease request to the jobs that are waiting for that lease.
     fn handle_lease_response(&mut self, (key, response): KeyedLeaseResponse) {
         match self.leases.record_response(key, response) {
             // Another instance of this service holds the record's lease. Let the jobs run without
@@ -399,8 +401,8 @@ impl CommitLoop {
         }
     }
 
-    /// Releases all leases and rejects what has arrived in the meantime. Callers of `close` wait
-    /// for the end of the channel.
+    /// Releases all leases and rejects any jobs that have arrived in the meantime. Closing the
+    /// channel wakes the callers of [`Queue::close`].
     async fn close(mut self) {
         self.leases.release_all().await;
         self.arrivals.close();

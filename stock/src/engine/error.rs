@@ -1,4 +1,4 @@
-//! The errors of repositories, sorted by what the caller can do about them.
+//! The errors of repositories, grouped by what the caller can do about them.
 
 use std::time::Duration;
 

@@ -7,8 +7,8 @@ use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{Request, ResidentAccess};
 
-/// A request, and what each layer needs to know of it. Other crates cannot name this type, so it
-/// may grow.
+/// A request plus the context that each layer needs to run it. Other crates cannot name this type,
+/// so it is free to gain fields.
 #[derive(Debug, Clone)]
 pub struct Job {
     pub(crate) request: Arc<Request>,
@@ -33,9 +33,9 @@ pub(crate) struct Forwarded {
 }
 
 impl Job {
-    /// A change of a single record needs its lease. Baskets need none, because they lock their
-    /// rows. Changes of resident records need none either, so that a killed instance does not delay
-    /// the others.
+    /// Creates a job, and decides whether it needs a lease. A change to a single record needs that
+    /// record's lease. Baskets rely on row locks instead. Changes to resident records take no lease
+    /// either, so that a killed instance does not delay the others.
     pub(crate) fn new(request: Request) -> Self {
         let keys = request.keys();
         let lease = match keys[..] {

@@ -7,11 +7,11 @@ use crate::domain::request::OrderId;
 use crate::domain::unit_of_work::{FullAnswer, Rejected, Rejection};
 use crate::store::conflict::Cause;
 
-/// The records after a job, or why it was not done.
+/// The records after a job was applied, or the reason why it failed.
 pub(crate) type JobResult = Result<FullAnswer, JobError>;
 
-/// Why a job was not done. Other crates cannot name this type, so it may grow. They see a
-/// [`RepositoryError`].
+/// Why a job failed. Other crates see a [`RepositoryError`] instead and cannot name this type, so
+/// it is free to gain variants.
 #[derive(Debug, Clone)]
 pub enum JobError {
     /// The stock does not allow the request.
@@ -24,7 +24,7 @@ pub enum JobError {
         /// not known.
         records: Vec<StockRecord>,
     },
-    /// A request for a whole order must be sent again, and lock these records too.
+    /// A request for a whole order must be retried with the rows of these records locked as well.
     NeedsRows {
         /// The order.
         order_id: OrderId,
@@ -39,7 +39,7 @@ pub enum JobError {
 }
 
 impl JobError {
-    /// Converts a rejection into a failure. `records` are the job's records at the time of the
+    /// Converts a rejection into a job error. `records` are the job's records at the time of the
     /// rejection.
     pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
         match rejected.rejection {
@@ -52,7 +52,7 @@ impl JobError {
         }
     }
 
-    /// Converts the failure into the error that other crates see.
+    /// Converts this error into the one that other crates see.
     pub(crate) fn into_error(self) -> RepositoryError {
         match self {
             Self::Rejected { rejection, .. } => rejection.into(),

@@ -1,4 +1,5 @@
-//! The leases of the commit loop: a table that decides, and tasks that ask the lock nodes.
+//! The record leases of the commit loop. A table decides which leases to request or release, and
+//! background tasks send the requests to the lock nodes.
 
 mod held;
 mod request;
@@ -27,7 +28,7 @@ pub(super) type KeyedLeaseResponse = (StockKey, LeaseResponse);
 /// Takes and releases leases.
 pub(super) struct LeaseKeeper {
     pub(super) table: LeaseTable,
-    /// Without a lock manager, no job asks for a lease.
+    /// `None` if there is no lock manager, in which case no job asks for a lease.
     requester: Option<Arc<LeaseRequester>>,
     requests: JoinSet<KeyedLeaseResponse>,
 }

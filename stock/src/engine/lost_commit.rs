@@ -1,4 +1,4 @@
-//! The outcome of a COMMIT whose response was lost.
+//! Finds out whether a COMMIT succeeded after its response was lost.
 
 use std::time::Duration;
 
@@ -8,14 +8,14 @@ use crate::domain::record::RowWrite;
 use crate::error_chain::chain;
 use crate::store::{Store, StoreError};
 
-/// Time limit for finding the outcome. After that it is unknown.
+/// How long to keep searching the log before reporting the outcome as unknown.
 const LOG_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The pause before the second search of the log. It grows with each search.
 const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
 
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database
-/// does not respond in time. `lost` is the error of the COMMIT.
+/// does not respond in time.
 ///
 /// `entries` must be sorted by record and version. Each attempt locks the row of one entry. If
 /// another transaction keeps that row locked, the next attempt takes the next entry.
@@ -48,13 +48,14 @@ pub(super) async fn check_if_committed(
         .flatten()
 }
 
-/// Returns whether all entries are in the log. One is not enough: after a rollback, another
-/// instance may have applied its request, and written the same entry.
+/// Returns whether all entries are in the log. Finding one is not enough, because after a rollback
+/// another instance may have applied that entry's request and written the same entry.
 ///
 /// The lost transaction had written all its rows before COMMIT was sent. MySQL and MariaDB keep
 /// these rows locked until the transaction has ended, and release them only after others can see
-/// what was committed. A killed server locks them again until it has decided. So a transaction that
-/// has locked one of the rows sees the outcome. SQLite has a single lock for the whole file.
+/// what was committed. A server that was killed locks them again on restart, until it has committed
+/// or rolled back the transaction. So any transaction that manages to lock one of the rows sees the
+/// outcome. SQLite has a single lock for the whole file.
 async fn are_all_logged(
     store: &Store,
     entries: &[LogEntry],

@@ -1,11 +1,11 @@
-//! When transactions must search for unique keys that a frozen process has inserted, and not
+//! Decides when transactions must search for unique keys that a frozen process has inserted but not
 //! committed.
 //!
-//! Such a key is a request's id, a customer's turn, or a cart's revision. An insert of the same key
-//! waits, and with it all jobs of its transaction. After the first such wait, each transaction
-//! searches for its keys before it writes. A job with a taken key leaves the transaction, and tries
-//! again later. The search costs a round trip, so it ends when the frozen transaction must have
-//! ended.
+//! Such a key is a request's id, a customer's turn, or a cart's revision. Inserting the same key
+//! blocks, which holds up every job in that transaction. After the first such wait, each
+//! transaction searches for its keys before it writes. A job with a taken key leaves the
+//! transaction, and tries again later. The search costs a round trip, so transactions stop
+//! searching once the frozen transaction is certain to have ended.
 
 use std::time::{Duration, Instant};
 
@@ -16,15 +16,15 @@ use crate::timing::LEASE;
 /// The pause before a job with a taken key tries again.
 pub(super) const TAKEN_KEY_RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// The longest time of one search. It needs a connection for reads, and slow reads may have all of
-/// them.
+/// The time limit for one search. A search needs a read connection, and slow reads may be using all
+/// of them.
 pub(super) const KEY_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long the search goes on after the last taken key. By then the server has ended a silent
-/// session.
+/// How long transactions keep searching after the last taken key was seen. By then, the database
+/// server has closed the frozen process's idle session.
 const KEY_SEARCH_PERIOD: Duration = LEASE.saturating_add(Duration::from_secs(1));
 
-/// Remembers when a transaction has last met a key of another transaction.
+/// Remembers when a transaction last ran into a unique key that another transaction had inserted.
 #[derive(Debug, Default)]
 pub(super) struct StuckKeys {
     last_conflict_at: Mutex<Option<Instant>>,

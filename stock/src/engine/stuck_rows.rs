@@ -68,7 +68,7 @@ impl StuckRows {
 /// Tells a busy row from a stuck row by waiting for its lock in the database, one row at a time. If
 /// the lock is granted, no frozen process holds it.
 ///
-/// Versions alone cannot always tell. For example, the buyers of a sold-out article keep its row
+/// Versions alone cannot always tell. For example, the buyers of a sold-out item keep its row
 /// locked in turn, but all are rejected, so the version stays the same.
 pub(super) struct RowWaiter {
     store: Arc<Store>,

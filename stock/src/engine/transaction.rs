@@ -1,4 +1,4 @@
-//! Many jobs in one transaction: lock and read, write, commit.
+//! Runs many jobs in one transaction, in three steps: lock and read, write, and commit.
 //!
 //! The transaction locks the rows of its jobs in the order of their keys, so two transactions
 //! cannot deadlock. It applies the requests in memory, one after another, writes each row once, and
@@ -39,11 +39,13 @@ use crate::store::{LockWait, Locked, Store, StoreError, Transaction};
 /// The leases that a transaction writes under.
 pub(super) type Leases = HashMap<StockKey, Lease>;
 
-/// The result of a transaction for one job: a verdict, or a reason to queue the job again.
+/// What happened to one job in a transaction: it either has its final result, or must be queued
+/// again.
 #[derive(Debug)]
 pub(super) enum JobOutcome {
     Finished(JobResult),
-    /// Other transactions keep these rows locked. Each has the version from the last read.
+    /// Other transactions keep these rows locked. Each key comes with the row's version at the last
+    /// read.
     RowsLocked(Vec<(StockKey, u64)>),
     /// Another transaction has inserted a unique key that the job needs, and may not have ended
     /// yet.
@@ -57,7 +59,8 @@ pub(super) enum JobOutcome {
 }
 
 impl JobOutcome {
-    /// The verdict of a job that is not queued again.
+    /// Returns the job's result when it will not be queued again. An outcome that calls for a retry
+    /// becomes an error.
     pub(super) fn into_final_result(self) -> JobResult {
         match self {
             Self::Finished(result) => result,
@@ -142,7 +145,7 @@ struct Batch<'a, 'j> {
 }
 
 impl Batch<'_, '_> {
-    /// Runs one transaction. Returns the verdicts of the jobs that are still in the batch.
+    /// Runs one transaction. Returns the results of the jobs that are still in the batch.
     async fn run_transaction(&mut self) -> Result<Vec<JobResult>, StoreError> {
         self.record_wait(Wait::Connection);
         let mut transaction = steps_in_use::begin(self).await?;
@@ -181,8 +184,8 @@ impl Batch<'_, '_> {
         Ok(results)
     }
 
-    /// Locks the rows, applies the jobs, and writes the changes. Returns the verdicts, and the new
-    /// log entries if a commit is needed.
+    /// Locks the rows, applies the jobs, and writes the changes. Returns the jobs' results, and the
+    /// new log entries if a commit is needed.
     async fn lock_and_write(
         &mut self,
         transaction: &mut Transaction,
@@ -217,12 +220,12 @@ impl Batch<'_, '_> {
         Ok((results, Some(entries)))
     }
 
-    /// Removes the jobs whose inserts would wait for another transaction. A removed job leaves its
-    /// units to a job that was rejected, which then inserts keys too. So the search is repeated
-    /// until it removes no job.
+    /// Removes the jobs whose inserts would wait for another transaction. Removing a job frees its
+    /// units, so a job that was rejected may now succeed and insert keys of its own. The search is
+    /// therefore repeated until it removes no job.
     ///
-    /// A search that fails or is slow is given up, because rows are locked meanwhile. The unique
-    /// keys still keep the data correct.
+    /// A search that fails or takes too long is abandoned, because the transaction holds its row
+    /// locks in the meantime. The unique keys still keep the data correct.
     async fn remove_jobs_with_taken_keys(&mut self, locked: &Locked) {
         loop {
             let (_, changeset) = self.apply_in_memory(locked.clone());

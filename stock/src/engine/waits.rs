@@ -1,7 +1,8 @@
 //! What a request has waited for, and for how long. The service logs that for a slow request.
 //!
-//! The service runs each handler in a [scope](Waits::scope). A job that is made there takes the
-//! handle along, so the calls between the handler and the job need no further argument.
+//! The service runs each handler in a [scope](Waits::scope). A job created in that scope picks up
+//! the handle from a task-local, so the functions between the handler and the job need not pass it
+//! along.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -19,8 +20,8 @@ tokio::task_local! {
     static CURRENT_WAITS: Waits;
 }
 
-/// What a request can wait for. The log has these names in lower case, and docs/monitoring.md
-/// explains them.
+/// What a request can wait for. The slow request warning prints these names in lower case, and
+/// docs/monitoring.md explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wait {
     Client,
@@ -61,7 +62,7 @@ impl Waits {
         }))))
     }
 
-    /// Makes these waits the [current](Self::current) ones of a future.
+    /// Runs `future` so that [`current`](Self::current) returns this handle inside it.
     pub(crate) fn scope<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
         CURRENT_WAITS.scope(self, future)
     }
@@ -70,7 +71,7 @@ impl Waits {
         CURRENT_WAITS.try_with(Self::clone).unwrap_or_default()
     }
 
-    /// Ends the present wait, and begins another one.
+    /// Ends the current wait and starts timing `wait`.
     pub(crate) fn begin(&self, wait: Wait) {
         self.update(|timeline| {
             if timeline.current_wait != wait {

@@ -4,7 +4,7 @@
 //! A change of one record needs the Redlock lease of the record, which keeps the changes of
 //! different processes in order. A request over several records, a *basket*, takes no lease. Each
 //! transaction locks its rows in the database, so the stock is correct even if leases fail. While
-//! the lock nodes have no quorum, changes go on without leases.
+//! the lock nodes have no quorum, changes continue without leases.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,7 +55,7 @@ impl Redlocked {
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: closing goes on.
+    /// Cancel-safe: the repository keeps closing if the future is dropped.
     pub async fn close(&self) {
         self.engine.close().await;
     }

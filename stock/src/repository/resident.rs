@@ -27,9 +27,9 @@
 //!
 //! An order is looked up in the log before Redis takes it, and all other requests claim their ids
 //! in Redis. So a request is replayed or rejected as with the other repositories, wherever the
-//! earlier request with its id is. Two cases escape: the database does not respond, or another kind
-//! of repository uses the id while the order waits. The order then keeps its units, and is logged
-//! under a new id.
+//! earlier request with its id is. There are two exceptions: the database does not respond, or
+//! another kind of repository uses the id while the order waits. The order then keeps its units,
+//! and is logged under a new id.
 
 mod batcher;
 mod journal;
@@ -74,17 +74,18 @@ pub struct ResidentConfig {
     /// The Redis that takes the orders. It must not evict.
     pub redis: RedisResult<ConnectionInfo>,
     /// The name of the database. The repository warns if this Redis has the records of another
-    /// one. Never unless set.
+    /// one. By default there is no such check.
     pub database: Option<String>,
     /// How many orders may wait to be written, of all instances together. More are rejected as
     /// [`RepositoryError::Overloaded`]. One million unless set, which takes some 300 MB of Redis.
     pub backlog: u64,
     /// How long orders may wait before they are written. Zero unless set.
     ///
-    /// With a lag, a rush has the whole machine and the database for itself, and the orders are
-    /// written afterwards. They are written sooner if another operation, a log or a list of holds
-    /// needs them, or if half of the `backlog` is used. If Redis loses data, all waiting orders
-    /// are lost. The time of a hold begins when it is written.
+    /// With a lag, a burst of orders does not compete with database writes for the machine,
+    /// because the orders are written afterwards. They are written sooner if another
+    /// operation, a log or a list of holds needs them, or if half of the `backlog` is used. If
+    /// Redis loses data, all waiting orders are lost. A hold's timer starts when its order is
+    /// written.
     pub lag: Duration,
     /// How long a request is tried again while Redis does not respond or a record is being loaded.
     /// Ten seconds unless set.
@@ -113,7 +114,7 @@ impl ResidentConfig {
 pub struct Resident {
     db_repository: Redlocked,
     redis: Arc<ResidentRedis>,
-    /// Says whether the log has a request.
+    /// Looks up request ids in the database's log, in batches.
     log_lookups: Batcher<RequestId, bool>,
     order_batcher: Batcher<NewOrder, TakeResult>,
     residences: ResidenceCache,
@@ -178,7 +179,8 @@ impl Resident {
         self.sync.wait_until_written(&[], within).await
     }
 
-    /// Writes every order, for `within` at most, and ends the sync task. Records stay resident.
+    /// Waits at most `within` for every order to be written, then stops the sync task. Records stay
+    /// resident.
     ///
     /// # Errors
     ///
@@ -187,7 +189,7 @@ impl Resident {
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: the task goes on, or ends soon after.
+    /// Cancel-safe: the sync task either keeps running or ends soon after.
     pub async fn close(&self, within: Duration) -> Result<(), RepositoryError> {
         let settled = self.settle(within).await;
         self.sync.stop();
@@ -215,7 +217,8 @@ impl Resident {
         self.redis.is_full().await
     }
 
-    /// Waits until the database has the order with this id, if it waits in Redis.
+    /// If an order with this request id is pending in Redis, waits until it has been written to the
+    /// database.
     pub(crate) async fn write_back_request(&self, id: &RequestId) -> Result<(), RepositoryError> {
         match self.redis.id_use(id).await? {
             IdUse::Waiting => self.settle(self.retry_timeout).await,

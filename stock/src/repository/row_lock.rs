@@ -11,8 +11,9 @@ use crate::domain::unit_of_work::Answer;
 use crate::engine::{Engine, Job, JobResult, TransactionMode};
 use crate::store::Store;
 
-/// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of
-/// the row's.
+/// Runs each request in its own transaction, which locks the rows with `SELECT … FOR UPDATE`,
+/// applies the request, logs it and commits. On SQLite the file's write lock takes the place of the
+/// row's.
 #[derive(Debug, Clone)]
 pub struct RowLock {
     engine: Engine,

@@ -1,9 +1,9 @@
 //! Finds the records of a whole order, so that a repository can lock their rows.
 //!
-//! Which rows a payment needs is written in the order's holds, but a transaction has to name its
-//! rows before it reads anything. So the job starts with the likely rows. The transaction then
-//! reads the holds, and decides. If it needs other rows, it changes nothing and names them, and the
-//! job starts over.
+//! Only the order's holds tell which rows a payment needs, but a transaction has to name its rows
+//! before it reads anything. So the job starts with the likely rows. The transaction then reads the
+//! holds, and decides. If it needs other rows, it changes nothing and names them, and the job
+//! starts over.
 
 use std::sync::atomic::Ordering;
 
@@ -15,7 +15,7 @@ use crate::domain::request::{OrderKind, Portion, Request, WholeOrder};
 use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Store, StoreError};
 
-/// The most attempts for a request whose transaction keeps finding that it needs other rows.
+/// How many times a request is tried if its transaction keeps finding that it needs other rows.
 const MAX_ATTEMPTS: u32 = 8;
 
 /// Runs a request for a whole order.
@@ -111,7 +111,7 @@ fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
     changes.iter().map(|change| change.key).collect()
 }
 
-/// Notes if one of an order's records is outside the default warehouse.
+/// Sets `has_holds_elsewhere` if any of an order's records is outside the default warehouse.
 fn remember_other_warehouses<'a>(store: &Store, keys: impl IntoIterator<Item = &'a StockKey>) {
     if keys
         .into_iter()

@@ -33,24 +33,26 @@ pub struct Change {
     pub reason: Option<Reason>,
     /// The document that belongs to the change. The log keeps it.
     pub reference: Option<Reference>,
-    /// Unlocks a hold only if it still expires at this moment.
+    /// Set when the change unlocks an expired hold. The change applies only if this is still the
+    /// hold's expiry time.
     pub(crate) ended_at: Option<SystemTime>,
     pub(crate) intent: Intent,
-    /// The most units of the product that the customer may have. Only in the lock of a whole
-    /// order.
+    /// The maximum number of units of the product that the customer may have. Set only when
+    /// locking a whole order.
     pub(crate) limit: Option<Quantity>,
 }
 
 /// How a change becomes one of the seven operations, once its rows are locked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Intent {
-    /// It is one already.
+    /// The change is already one of the seven operations.
     Plain,
-    /// Available units are gone. It becomes a reset to the lower stock.
+    /// The change writes off available units, and becomes a reset to the lower stock.
     Remove,
     /// A lock in the first of these warehouses that has the units.
     FirstOf(Arc<[Id]>),
-    /// It moves a hold of a whole order. A lock of no units only sets the time of the hold.
+    /// The change acts on one hold as part of a request for a whole order. A lock of zero units
+    /// only sets the hold's expiry.
     WholeOrder,
 }
 
@@ -77,7 +79,7 @@ impl Change {
 
     /// Makes a change that writes off `quantity` available units. It never takes units of orders.
     ///
-    /// Its operation is [`Operation::Reset`], because the log has it as a reset to the lower stock.
+    /// Its operation is [`Operation::Reset`], because it is logged as a reset to the lower stock.
     /// The reason is `removed`, unless another one is set.
     #[must_use]
     pub fn remove(key: StockKey, quantity: Quantity) -> Self {
@@ -160,19 +162,20 @@ impl Change {
         self.keep.map_or(0, Quantity::get)
     }
 
-    /// Whether the change only sets the time of a hold.
+    /// Whether the change only sets a hold's expiry.
     pub(crate) fn is_extension(&self) -> bool {
         self.intent == Intent::WholeOrder && self.operation == Operation::Lock
     }
 
-    /// Whether the change moves nothing, and only puts a cancellation into the log.
+    /// Whether the change moves no units, and exists only to record a cancellation in the log.
     pub(crate) fn is_empty_cancellation(&self) -> bool {
         self.intent == Intent::WholeOrder
             && self.operation == Operation::Unlock
             && self.quantity.get() == 0
     }
 
-    /// What the log keeps of the change beside its entry. `None` if the entry says everything.
+    /// Returns the extra details that the log stores alongside this change's entry, or `None` if
+    /// there are none.
     pub(crate) fn note(&self) -> Option<Note> {
         let default_reason = || (self.intent == Intent::Remove).then(Reason::default_for_removal);
         let note = Note {
@@ -183,7 +186,7 @@ impl Change {
         note.non_empty()
     }
 
-    /// Like [`note`](Self::note), in a request with this fingerprint.
+    /// Like [`note`](Self::note), but appends the request's fingerprint if there is one.
     pub(crate) fn note_in(&self, fingerprint: Option<&str>) -> Note {
         let mut note = self.note().unwrap_or_default();
         if let Some(fingerprint) = fingerprint {

@@ -8,8 +8,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::invalid::{InvalidRequest, MAX_EXPIRES_IN, MAX_ID};
 
-/// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot
-/// block these requests.
+/// The id prefix of the requests that unlock expired holds. Clients cannot use such an id, so they
+/// cannot block these requests.
 const EXPIRY_ID_PREFIX: &str = "expire:";
 
 /// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no
@@ -22,7 +22,7 @@ impl RequestId {
     ///
     /// # Errors
     ///
-    /// [`InvalidRequest::Id`], also for ids that begin with `expire:`.
+    /// [`InvalidRequest::Id`], also for ids that start with `expire:`.
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         let id = validate_id("request id", text)?;
         if text.starts_with(EXPIRY_ID_PREFIX) {
@@ -53,8 +53,8 @@ impl RequestId {
         Self(text.into())
     }
 
-    /// The id of the request that unlocks this expired hold. All instances make the same id, and a
-    /// different one after the hold has changed.
+    /// The id of the request that unlocks this expired hold. Every instance derives the same id,
+    /// and that id changes if the hold changes.
     pub(crate) fn for_expiry(hold: u64, expires_at: SystemTime, size: impl fmt::Display) -> Self {
         let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
         Self(format!("{EXPIRY_ID_PREFIX}{hold}:{}:{size}", expires_at.as_micros()).into())
@@ -87,8 +87,8 @@ impl OrderId {
         Ok(Self(validate_id("order id", text)?))
     }
 
-    /// The name under which the revisions of this order's cart are stored. It has a space, so no
-    /// order has it as its id.
+    /// The name under which the revisions of this order's cart are stored. The name contains a
+    /// space, so it cannot collide with a real order id.
     pub(crate) fn of_revisions(&self) -> Self {
         let name = format!("cart {self}");
         if name.len() <= MAX_ID {
@@ -135,7 +135,8 @@ impl Customer {
     }
 }
 
-/// Allows only graphic ASCII. Then all databases compare ids alike, with any collation.
+/// Allows only visible ASCII characters, so that every database compares ids the same way, whatever
+/// its collation.
 fn validate_id(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> {
     let reason = match text.len() {
         0 => "is empty",

@@ -4,7 +4,7 @@ use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{InvalidOperation, InvalidQuantity};
 
-/// Most changes in one request.
+/// The maximum number of changes in one request.
 pub const MAX_CHANGES: usize = 1_000;
 
 /// The longest request id and order id, in characters.
@@ -13,11 +13,11 @@ pub const MAX_ID: usize = 64;
 /// The longest time until a hold expires: ten years, in seconds.
 pub const MAX_EXPIRES_IN: u64 = 10 * 365 * 24 * 60 * 60;
 
-/// Most records that the lock of a whole order may leave it with. Its other verbs move up to
-/// [`MAX_CHANGES`].
+/// The maximum number of records that an order may hold after a lock of the whole order. The other
+/// verbs can move up to [`MAX_CHANGES`] records.
 pub const MAX_ORDER_RECORDS: usize = 500;
 
-/// Most warehouses among which a line of an order chooses.
+/// The maximum number of warehouses that an order line can choose from.
 pub const MAX_WAREHOUSES: usize = 16;
 
 /// Why a request is invalid. Messages quote at most a few characters of it.

@@ -11,7 +11,8 @@ use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 /// How many bytes of a digest the log keeps.
 const FINGERPRINT_BYTES: usize = 16;
 
-/// The order of a request. Its holds are read when the rows are locked.
+/// The order that a request acts on, and what to do with it. The order's holds are read once the
+/// rows are locked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WholeOrder {
     pub(crate) order_id: OrderId,
@@ -19,7 +20,8 @@ pub(crate) struct WholeOrder {
     /// The reason and the reference of the log entries. Empty for a lock or a replacement, whose
     /// changes have their own.
     pub(crate) note: Note,
-    /// The records that are locked for the order's holds, beside those of the request's changes.
+    /// The records of the order's holds. Their rows are locked in addition to those that the
+    /// request's changes name.
     pub(crate) keys: Vec<StockKey>,
 }
 
@@ -28,7 +30,7 @@ pub(crate) struct WholeOrder {
 pub(crate) enum OrderKind {
     /// Locks the request's changes, in addition to what the order holds.
     Lock { customer: Option<Customer> },
-    /// Makes the request's changes all that the order has locked.
+    /// Replaces everything that the order has locked with the request's changes.
     Replace { customer: Option<Customer> },
     /// Moves the units that `lines` names. Without lines, moves all units that the order holds.
     Move {
@@ -72,7 +74,7 @@ impl Portion {
         })
     }
 
-    /// The record that an error names if the order has no hold for the line.
+    /// The record to report in the error if the order has no hold for this line.
     pub(crate) fn first_key(&self) -> StockKey {
         StockKey {
             variant_id: self.variant_id,
@@ -114,7 +116,7 @@ impl OrderKind {
         }
     }
 
-    /// The time that an extension sets.
+    /// The new expiry, if this is an extension.
     pub(crate) fn expires_in(&self) -> Option<ExpiresIn> {
         match self {
             Self::Extend { expires_in } => Some(*expires_in),
@@ -134,7 +136,7 @@ impl OrderKind {
 }
 
 impl WholeOrder {
-    /// The change of one hold by a move, an extension or a cancellation.
+    /// Builds the change that a move, an extension or a cancellation makes to one hold.
     pub(crate) fn hold_change(&self, key: StockKey, quantity: Quantity) -> Change {
         self.add_order_details(Change {
             expires_in: self.kind.expires_in(),
@@ -190,7 +192,7 @@ impl WholeOrder {
     }
 }
 
-/// A line of a cart, as its fingerprint has it.
+/// Returns the fields of a cart's line that go into the fingerprint.
 fn change_digest_input(line: &Change) -> Value {
     json!([
         line.key.variant_id.get(),
@@ -201,7 +203,7 @@ fn change_digest_input(line: &Change) -> Value {
     ])
 }
 
-/// A line of a move or a return, as its fingerprint has it.
+/// Returns the fields that a line of a move or a return contributes to the fingerprint.
 fn portion_digest_input(line: &Portion) -> Value {
     json!([
         line.variant_id.get(),

@@ -70,7 +70,8 @@ impl StockRow {
         Ok(Changed { row, hold, entry })
     }
 
-    /// Turns a removal into the reset that the log gets. Other changes stay as they are.
+    /// Converts a removal into the equivalent reset, which is what the log records. Other changes
+    /// stay as they are.
     fn resolve_removal<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
         if change.intent != Intent::Remove {
             return Ok(Cow::Borrowed(change));

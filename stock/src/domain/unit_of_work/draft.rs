@@ -1,4 +1,4 @@
-//! The changes of one request, until all of them have succeeded.
+//! Collects the changes of one request apart from the state, until all of them have succeeded.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -14,7 +14,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, OrderId, OrderKind, Request, ResidentAccess};
 
-/// The state, and what one request has changed of it so far.
+/// A view of the state with one request's tentative changes on top.
 #[derive(Debug)]
 pub(super) struct Draft<'a> {
     pub(super) state: &'a State,
@@ -35,10 +35,10 @@ pub(super) struct Edits {
 /// A change that was applied.
 #[derive(Debug)]
 pub(super) struct AppliedChange {
-    /// The index of the change or the line that has caused it.
+    /// The index of the request's change or line that led to this change.
     pub(super) line: usize,
     pub(super) entry: Entry,
-    /// The record after it.
+    /// The record after the change.
     pub(super) record: StockRecord,
 }
 
@@ -79,8 +79,8 @@ impl<'a> Draft<'a> {
         Ok(record.key)
     }
 
-    /// Whether the request may be the lock of a whole order. The stream of resident records carries
-    /// that as a basket.
+    /// Whether the request may be the lock of a whole order. Any request from the Redis stream of
+    /// resident orders may be one, because the stream stores such a lock as a basket.
     fn may_be_whole_order_lock(&self) -> bool {
         let request = self.request;
         let is_streamed = matches!(request.resident_access, ResidentAccess::InEpochs(_));
@@ -105,7 +105,7 @@ impl<'a> Draft<'a> {
             .map_err(|reason| Rejection::refused(key, reason))
     }
 
-    /// Passes over the warehouses that lack the record or the units.
+    /// Tries the warehouses in order, skipping those that have no such record or too few units.
     fn lock_in_first_warehouse(&self, change: &Change) -> Result<Changed, Rejection> {
         let mut first = None;
         let mut most = 0;
@@ -131,7 +131,7 @@ impl<'a> Draft<'a> {
         })
     }
 
-    /// `None` if there is no such record.
+    /// Returns the record's available units in this draft, or `None` if there is no such record.
     pub(super) fn available(&self, key: StockKey) -> Option<u64> {
         let tracked = self.state.rows.get(&key)?;
         let row = self.edits.rows.get(&key).unwrap_or(&tracked.current);

@@ -6,12 +6,12 @@ use std::ops::{Deref, DerefMut};
 use super::Answer;
 use crate::domain::hold_row::LostLine;
 
-/// An [`Answer`], and what that frozen type has no room for. Other crates cannot name this type, so
-/// it may grow.
+/// An [`Answer`] plus the fields that cannot be added to that public type. Other crates cannot name
+/// this type, so it is free to gain fields.
 #[derive(Debug, Clone)]
 pub struct FullAnswer {
     pub(crate) answer: Answer,
-    /// Only for the lock of a whole order: what the order has lost.
+    /// The units that the order has lost. Set only for a lock of a whole order.
     pub(crate) lost_lines: Vec<LostLine>,
 }
 

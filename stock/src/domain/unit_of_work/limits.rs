@@ -1,4 +1,4 @@
-//! Gives an order its customer, and checks the customer's limits.
+//! Links an order to its customer, and enforces the customer's purchase limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,13 +9,13 @@ use crate::domain::hold::Refusal;
 use crate::domain::operation::{Id, Operation};
 use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
 
-/// The limit of each product.
+/// Maps a product's id to its purchase limit.
 type LimitsByProduct = BTreeMap<Id, u64>;
 
 impl Draft<'_> {
-    /// The customer of the order: the stored one, or else the one that the request names. That must
-    /// be the first lock of the order, or a replacement while nothing is paid. Must be called
-    /// before any change is applied.
+    /// Returns the order's customer: the stored one, or else the one that the request names. A
+    /// request can assign a customer only if it is the order's first lock, or a replacement while
+    /// nothing is paid. Must be called before any change is applied.
     pub(super) fn resolve_customer(
         &self,
         order: &WholeOrder,
@@ -42,8 +42,8 @@ impl Draft<'_> {
         })
     }
 
-    /// Checks the limits of the products that the request has locked, and adds the rows that say
-    /// so.
+    /// Checks the limits of the products that the request has locked, and adds customer rows that
+    /// record the checks.
     pub(super) fn check_limits(
         &mut self,
         order_id: &OrderId,
@@ -82,8 +82,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// The limits of the locked products: the smallest one that a line names, or else the one that
-    /// the order keeps.
+    /// Returns the limit of each product that the request locks: the smallest limit that a line
+    /// names, or else the limit already stored for the order.
     fn applicable_limits(&self, stored: &[&CustomerRow]) -> LimitsByProduct {
         let mut limits = LimitsByProduct::new();
         for lock in self.applied_locks() {
@@ -105,7 +105,8 @@ impl Draft<'_> {
         limits
     }
 
-    /// Blames the first line that takes the units of these orders past a limit.
+    /// Checks the combined units of these orders against the limits. The rejection names the first
+    /// line that exceeds one.
     fn check_units_within_limits(
         &self,
         orders: &BTreeSet<OrderId>,
@@ -140,8 +141,8 @@ impl Draft<'_> {
         rejection.map_or(Ok(()), Err)
     }
 
-    /// The changes that have locked units. In a replacement each line counts, even if the order had
-    /// its units already.
+    /// The changes that have locked units. In a replacement, every line counts as a lock, even if
+    /// the order already held its units.
     fn applied_locks(&self) -> impl DoubleEndedIterator<Item = &AppliedChange> {
         self.edits.applied.iter().filter(|applied| {
             if let Some(OrderKind::Replace { .. }) = self.request.order_kind() {

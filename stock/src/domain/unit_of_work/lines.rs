@@ -1,4 +1,5 @@
-//! Moves the units that the lines of a request name. A payment locks lost units again.
+//! Moves the units that the lines of a request name. If some of those units have expired, a payment
+//! locks them again.
 
 use std::collections::BTreeSet;
 
@@ -54,8 +55,8 @@ impl Draft<'_> {
     /// earlier one may have taken its units, starts over with the lines that have the fewest
     /// warehouses.
     ///
-    /// The order of the request comes first, because it repeats the choices of a lock with the same
-    /// lines.
+    /// The request's own line order is tried first, because it reproduces the choices that a lock
+    /// with the same lines made.
     ///
     /// NOTE: the draft must have no edits yet.
     pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
@@ -192,7 +193,8 @@ impl RequestLine<'_> {
         }
     }
 
-    /// The holds in the warehouses of the line, in their order.
+    /// Returns the holds in the warehouses that the line names, in the order it names them. Returns
+    /// all holds if it names none.
     fn holds_in_named_warehouses<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
         let warehouses = &self.portion.warehouse_ids;
         let rank = |row: &HoldRow| {
@@ -206,8 +208,9 @@ impl RequestLine<'_> {
         named
     }
 
-    /// The holds that the line takes from, in their order. Among several warehouses it chooses as
-    /// its lock has done, so that it leaves the units of other lines alone.
+    /// Returns the holds in the order in which the line takes from them. A line with several
+    /// warehouses prefers one that has the whole quantity, as its lock did, so that it leaves the
+    /// units of other lines alone.
     fn source_holds<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
         let mut named = self.holds_in_named_warehouses(holds);
         if self.portion.warehouse_ids.len() > 1 {
@@ -233,7 +236,7 @@ impl RequestLine<'_> {
         Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
     }
 
-    /// Why the holds of the variant cannot give the units.
+    /// Returns the rejection that explains why the variant's holds cannot supply this line's units.
     fn shortage_error(self, holds: &[&HoldRow]) -> Rejection {
         let order_id = self.order.order_id.clone();
         let operation = self.order.kind.operation();

@@ -1,4 +1,4 @@
-//! What a lock of a whole order or a late payment does about units that have expired.
+//! Updates an order's expired units after a lock of the whole order or a late payment.
 
 use super::draft::Draft;
 use super::rejection::Rejection;
@@ -8,8 +8,8 @@ use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 
 impl Draft<'_> {
-    /// Completes the lock of a whole order. Its holds that have expired so far stop counting
-    /// against its payment.
+    /// Completes the lock of a whole order. Holds that expired before this lock no longer cause the
+    /// order's payment to be rejected.
     pub(super) fn finish_order_lock(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let holds = self.holds_of(&order.order_id);
         let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
@@ -44,8 +44,8 @@ impl Draft<'_> {
 
     /// Completes a late payment of a variant. A hold stays lapsed only while it has lost units.
     ///
-    /// It writes each hold that has lost any. So two late payments conflict even on different nodes
-    /// of a cluster.
+    /// Every hold with losses is written, so that two late payments conflict even if they run on
+    /// different nodes of a database cluster.
     pub(super) fn settle_losses(&mut self, order: &WholeOrder, variant_id: Id) {
         let holds = self.holds_of_variant(&order.order_id, variant_id);
         let mut rows = Vec::new();
@@ -91,7 +91,8 @@ fn is_same_variant(a: &&HoldRow, b: &&HoldRow) -> bool {
     a.hold.key.variant_id == b.hold.key.variant_id
 }
 
-/// The row after the replaced units of its variant were set off against the lost ones.
+/// Returns the row with its variant's replaced units subtracted from the lost ones, which leaves
+/// `lost`.
 fn with_settled_losses(row: &HoldRow, lost: u64) -> HoldRow {
     let mut row = row.clone();
     if let Some(totals) = &mut row.totals {

@@ -92,7 +92,7 @@ pub(crate) struct Rejected {
 }
 
 impl Rejection {
-    /// Blames the change at this index.
+    /// Attributes the rejection to the change at this index.
     pub(crate) fn at(self, line: usize) -> Rejected {
         Rejected {
             rejection: self,

@@ -1,5 +1,4 @@
-//! Ends what an order has locked: `replace` puts a new cart in its place, and a cancellation
-//! nothing.
+//! Replaces an order's locked units with a new cart, or cancels the order.
 //!
 //! Both log only the difference. A cart that goes from three shirts to two has one entry, an
 //! `unlock` of one shirt. So the two other shirts never become available, and the order's totals
@@ -17,7 +16,8 @@ use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, Intent, MAX_CHANGES, OrderKind, WholeOrder};
 
-/// Locked units of the order, by record, that no line of the new cart has taken.
+/// For each record, the units that the order has locked and that no line of the new cart has taken
+/// yet.
 type SpareUnits = BTreeMap<StockKey, u64>;
 
 impl WholeOrder {
@@ -39,8 +39,9 @@ impl WholeOrder {
 }
 
 impl Draft<'_> {
-    /// Makes the lines of the request all that the order has locked. The log gets one entry for
-    /// each line, in their order, and then one for each record that has units left over.
+    /// Replaces everything that the order has locked with the lines of the request. The log gets
+    /// one entry for each line, in their order, and then one for each record that has units left
+    /// over.
     pub(super) fn replace_cart(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
         let lines = &self.request.changes;
         self.give_up_expired_units(order)?;
@@ -90,8 +91,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Chooses the record of a line, and takes its spare units. Returns the change that the line
-    /// needs beyond those.
+    /// Chooses the record for a line, and uses up the order's spare units in it. Returns the change
+    /// that makes up the difference.
     ///
     /// The last line of a variant also unlocks the units that are left over in its record.
     fn change_for_line(
@@ -111,8 +112,8 @@ impl Draft<'_> {
         change_from_line(line, key, Operation::Lock, quantity - own)
     }
 
-    /// The record that can give a line all its units, counting the order's own. Records in which it
-    /// has most come first.
+    /// Chooses a record that can supply all units of a line, counting those that the order has
+    /// already locked. Prefers the record in which the order has the most.
     fn choose_record(&self, line: &Change, spare: &SpareUnits) -> Result<StockKey, Rejection> {
         let quantity = line.quantity.get();
         let keep = line.units_to_keep();
@@ -187,7 +188,7 @@ impl Draft<'_> {
     }
 
     /// Forgets the order's expired units, so that no late payment can take them. Returns the
-    /// records that the request has to end, after checking that it has locked their rows.
+    /// records whose holds the request must write, after checking that it has locked their rows.
     fn give_up_expired_units(&mut self, order: &WholeOrder) -> Result<Vec<StockKey>, Rejection> {
         let holds = self.holds_of(&order.order_id);
         let keys = order.records_to_clear(&holds);
@@ -210,8 +211,8 @@ impl Draft<'_> {
     }
 }
 
-/// Sets the order's own units aside for the lines. Returns a record and a number of units for each
-/// line.
+/// Distributes the units that the order has already locked among the new lines. Returns a record
+/// and a number of units for each line.
 ///
 /// Lines with fewer warehouses choose first. Otherwise a line for "warehouse 0 or 1" could take the
 /// only unit that a later line for "warehouse 0" can get.
@@ -233,8 +234,8 @@ fn assign_spare_units(lines: &[Change], spare: &mut SpareUnits) -> Vec<(StockKey
     claims
 }
 
-/// The change that moves so many units for a line. A lock of no units only sets the time of the
-/// hold.
+/// Builds a change that moves `units` units on behalf of a line. A lock of zero units only sets the
+/// hold's expiry.
 fn change_from_line(
     line: &Change,
     key: StockKey,

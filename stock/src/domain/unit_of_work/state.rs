@@ -1,4 +1,5 @@
-//! The rows, holds and customers of a transaction, after the requests that have succeeded.
+//! A transaction's in-memory copy of rows, holds and customers, including the changes of the
+//! requests that have succeeded so far.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -8,8 +9,8 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::{Customer, OrderId};
 
-/// The order of a hold, and its record. So an order's holds are next to each other, grouped by
-/// variant.
+/// Identifies a hold by its order and then its record, so that an order's holds sort next to each
+/// other, grouped by variant.
 pub(super) type HoldKey = (OrderId, StockKey);
 
 #[derive(Debug, Clone, Default)]
@@ -40,7 +41,7 @@ pub(super) struct TrackedHold {
 #[derive(Debug, Clone, Default)]
 pub(super) struct CustomerOrders {
     pub(super) orders: BTreeSet<OrderId>,
-    /// The turn of the latest check.
+    /// The sequence number of the customer's latest limit check.
     pub(super) turn: u64,
 }
 

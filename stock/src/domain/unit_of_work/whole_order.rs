@@ -10,8 +10,8 @@ use crate::failpoint::planted;
 
 impl WholeOrder {
     /// Returns the changes of an extension, or of a move without lines: one for each hold that has
-    /// units to extend or to move, sorted by record. `holds` has at least the open and the lapsed
-    /// holds of the order.
+    /// units to extend or to move, sorted by record. `holds` must include at least the open and the
+    /// lapsed holds of the order.
     pub(crate) fn changes_of_holds(&self, holds: &[&HoldRow]) -> Result<Vec<Change>, Rejection> {
         let is_extension = matches!(self.kind, OrderKind::Extend { .. });
         let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
@@ -84,8 +84,8 @@ impl WholeOrder {
         })
     }
 
-    /// Has the request start over unless it has locked all `needed` records. `locked` must be
-    /// sorted.
+    /// Fails with `OrderChanged`, which makes the request start over, unless the rows of all
+    /// `needed` records are locked. `locked` must be sorted.
     pub(super) fn require_rows_locked(
         &self,
         locked: &[StockKey],

@@ -38,8 +38,8 @@ impl Queue {
         Self { jobs, closing }
     }
 
-    /// Waits for the verdict of a job, which must begin within `wait` of its arrival. A job that
-    /// has begun continues if this future is dropped.
+    /// Queues a job and waits for its result. The job must begin within `queue_timeout` of its
+    /// arrival. A job that has begun continues if this future is dropped.
     pub(in crate::engine) async fn submit(&self, job: Job, queue_timeout: Duration) -> JobResult {
         let request_id = job.request.request_id.clone();
         let (queued, result) = QueuedJob::new(job, queue_timeout);
@@ -64,7 +64,8 @@ impl Queue {
     }
 }
 
-/// A planted bug: responds before the commit if that takes more than a moment. The job goes on.
+/// A planted bug: responds before the commit if that takes more than a moment. The job keeps
+/// running.
 async fn respond_early(request_id: RequestId, result: oneshot::Receiver<JobResult>) -> JobResult {
     match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(result)).await {
         Ok(Ok(Ok(result))) => result,

@@ -11,15 +11,15 @@ use crate::engine::waits::Wait;
 /// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which
 /// gives the caller a more precise error than a timeout.
 ///
-/// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do
-/// forwarded jobs.
+/// Jobs that have met locked rows get no grace period, because their next wait is longer. Neither
+/// do forwarded jobs.
 const DEADLINE_GRACE_PERIOD: Duration = Duration::from_millis(300);
 
 /// A job that waits, or is in a transaction.
 #[derive(Debug)]
 pub(super) struct QueuedJob {
     pub(super) job: Job,
-    /// When the job is rejected if it has not begun.
+    /// The job is rejected if it has not begun by this time.
     pub(super) deadline: Instant,
     /// How many leases the job has lost.
     pub(super) lost_leases: u32,
@@ -52,8 +52,8 @@ impl QueuedJob {
         let _ = self.caller.send(result);
     }
 
-    /// Keeps the job out of transactions for a while, because another transaction has one of its
-    /// keys.
+    /// Keeps the job out of transactions for a while, because another transaction has inserted one
+    /// of its unique keys.
     pub(super) fn pause_until(&mut self, until: Instant) {
         self.job.waits.begin(Wait::Rows);
         self.paused_until = Some(until);
@@ -63,12 +63,12 @@ impl QueuedJob {
         self.paused_until.is_some_and(|until| now < until)
     }
 
-    /// Whether the caller still waits for the verdict.
+    /// Whether the caller is still waiting for the result.
     pub(super) fn is_awaited(&self) -> bool {
         !self.caller.is_closed()
     }
 
-    /// Whether the job is to be rejected.
+    /// Whether the deadline and any grace period have passed, so that the job must be rejected.
     pub(super) fn is_overdue(&self, now: Instant) -> bool {
         let grace_period = if self.met_locked_rows || self.job.forwarded.is_some() {
             Duration::ZERO

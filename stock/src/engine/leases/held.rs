@@ -8,7 +8,7 @@ use redlock::Guard;
 struct LeaseTerms {
     /// After this time the process releases the lease, and asks again.
     turn_length: Duration,
-    /// How long the lease may be unused.
+    /// How long the lease may go unused before it is released.
     idle_timeout: Duration,
 }
 
@@ -28,15 +28,15 @@ const CONTENDED_TERMS: LeaseTerms = LeaseTerms {
     idle_timeout: Duration::from_millis(2),
 };
 
-/// The terms of an instance while no other program waits. Instances do not wait for each other, so
-/// turns can be longer. A job that meets the end of a turn misses a transaction, and delays the
-/// other jobs of its message.
+/// The terms for an instance of the service while no other program is waiting. Instances do not
+/// wait for each other, so turns can be longer. That helps, because a job that arrives as a turn
+/// ends misses a transaction, and delays the other jobs that were forwarded in the same message.
 const INSTANCE_TERMS: LeaseTerms = LeaseTerms {
     turn_length: Duration::from_secs(1),
     idle_timeout: Duration::from_millis(800),
 };
 
-/// Whose record leases a process waits for.
+/// Which holders of a record's lease a process waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Queuing {
     /// A program that uses the library waits for every holder.

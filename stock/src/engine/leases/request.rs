@@ -12,7 +12,7 @@ use crate::domain::operation::StockKey;
 use crate::engine::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
-/// The prefix of a record lease's owner if an instance of the service holds the lease.
+/// Instances of the service start the owner name of their record leases with this prefix.
 const INSTANCE_OWNER_PREFIX: &str = "stock-instance/";
 
 /// The owner prefixes that instances of version 0.1.1 use.
@@ -28,10 +28,10 @@ const NO_QUORUM_RETRY_TIMEOUT: Duration = Duration::from_millis(200);
 /// The pause before a waiting instance first asks who holds the lease.
 const MIN_HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(3);
 
-/// The pause doubles up to this time.
+/// The pause between checks of the holder doubles until it reaches this limit.
 const MAX_HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How many records are remembered as existing.
+/// The capacity of the cache of records that are known to exist.
 const MAX_KNOWN_RECORDS: usize = 100_000;
 
 /// The result of a request for a lease.
@@ -136,7 +136,7 @@ impl LeaseRequester {
         }
     }
 
-    /// Acquires the lease, waiting for `longest` at most. After a timeout, returns the error of the
+    /// Acquires the lease, waiting at most `max_wait`. After a timeout, returns the error of the
     /// last attempt.
     async fn lock(&self, wanted: &WantedLease, max_wait: Duration) -> Result<Guard, LockError> {
         let wait = wanted.deadline.saturating_duration_since(Instant::now());

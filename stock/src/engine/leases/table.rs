@@ -1,4 +1,4 @@
-//! Which record has a lease, and which job may begin. No I/O.
+//! Tracks which records this process has leases for, and decides which jobs may begin. Does no I/O.
 //!
 //! A process keeps the lease of a record while it has changes for it, but only for its turn. Then
 //! it releases the lease and asks again, so that other processes get their turns.
@@ -16,7 +16,7 @@ use crate::domain::operation::StockKey;
 use crate::failpoint;
 use crate::metrics::Meters;
 
-/// The pause between two requests to lock nodes without a quorum.
+/// The pause between lease requests while the lock nodes have no quorum.
 const QUORUM_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The leases of all records.
@@ -27,7 +27,7 @@ pub(in crate::engine) struct LeaseTable {
     records: HashMap<StockKey, LeaseState>,
     /// Leases that have to be requested now.
     wanted: Vec<WantedLease>,
-    /// Set while the lock nodes have no quorum: when they are asked again.
+    /// When to ask the lock nodes again. Set only while they have no quorum.
     no_quorum_until: Option<Instant>,
 }
 

@@ -103,8 +103,8 @@ async fn read_without_locks(
     Ok(Locked { rows, ..read })
 }
 
-/// Makes the writes replace any version whose token is not larger, like `UPDATE … WHERE fence <=
-/// ?`.
+/// Lets each write overwrite any version of its row, unless the stored fencing token is larger,
+/// like `UPDATE … WHERE fence <= ?`.
 async fn overwrite_newer_versions(
     transaction: &mut Transaction,
     writes: &mut Changeset,

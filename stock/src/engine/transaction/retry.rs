@@ -6,10 +6,11 @@ use super::{Batch, JobOutcome};
 use crate::error_chain::chain;
 use crate::store::{LockWait, StoreError};
 
-/// The most attempts for a batch of one job that conflicts with other transactions.
+/// How many times a batch with a single job is tried if it keeps conflicting with other
+/// transactions.
 const MAX_SINGLE_JOB_ATTEMPTS: u32 = 5;
 
-/// The most attempts for a batch of several jobs. Then the batch is split, and each half gets its
+/// How many times a batch with several jobs is tried before it is split into halves, each with its
 /// own transaction.
 const MAX_ATTEMPTS_BEFORE_SPLIT: u32 = 2;
 
@@ -66,8 +67,8 @@ impl Batch<'_, '_> {
         vec![second_half, self]
     }
 
-    /// Fails the forwarded jobs, so that their senders run them. Only these jobs need rights on the
-    /// forwarding fence. Returns whether there were any.
+    /// Fails the forwarded jobs, so that their senders run them. Only these jobs need database
+    /// privileges on the forwarding fence. Returns whether there were any.
     fn fail_forwarded_jobs(&mut self, error: &StoreError) -> bool {
         self.remove_jobs(|job| {
             job.forwarded
@@ -75,8 +76,8 @@ impl Batch<'_, '_> {
         })
     }
 
-    /// Lets transactions that have collided try again at different times. The commit loop never
-    /// pauses, because all other jobs of the instance wait behind it.
+    /// Sleeps for a random time, so that conflicting transactions retry at different moments. The
+    /// commit loop never pauses, because all other jobs of the instance wait behind it.
     async fn back_off(&self) {
         if self.lock_wait == LockWait::Long {
             let pause = rand::random_range(0..=BACKOFF_STEP_MS * u64::from(self.conflicts));

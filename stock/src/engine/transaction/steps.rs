@@ -83,7 +83,7 @@ async fn remove_blocked_jobs(
     Ok(())
 }
 
-/// Removes the jobs whose lease has a smaller token than their row.
+/// Removes each job whose lease has a smaller fencing token than the one stored in its row.
 fn remove_jobs_with_stale_leases(batch: &mut Batch<'_, '_>, rows: &[StockRow]) {
     let leases = batch.leases;
     let rows = index_by_key(rows);
@@ -108,7 +108,8 @@ pub(super) async fn save(
     Ok(changeset.entries)
 }
 
-/// Fails if a lease has ended. Its jobs leave the batch, and the others need a new transaction.
+/// Fails if any lease has ended. The jobs that needed that lease leave the batch, and the rest must
+/// run in a new transaction.
 pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
     let leases = batch.leases;
     let has_lost_leases = batch.remove_jobs(|job| {

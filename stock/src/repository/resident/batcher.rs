@@ -1,22 +1,22 @@
-//! Lets all callers that wait share one query, or one call of Redis.
+//! Combines concurrent callers into one database query or one Redis call.
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
 use crate::repository::error::RepositoryError;
 
-/// A batch takes no further question once it has this size.
+/// A batch stops accepting queries once their sizes add up to this much.
 const MAX_BATCH_SIZE: usize = 1_000;
 
-/// A question, its size, and its caller.
+/// A query, its size, and the channel for its response.
 type QueuedQuery<Q, R> = (Q, usize, oneshot::Sender<Result<R, RepositoryError>>);
 
-/// The way to a task that handles one batch at a time. The task ends when this value is dropped.
+/// A handle to a task that runs one batch at a time. The task ends when the handle is dropped.
 #[derive(Debug)]
 pub(super) struct Batcher<Q, R>(UnboundedSender<QueuedQuery<Q, R>>);
 
 impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
-    /// `respond` returns the responses in the order of the questions.
+    /// Spawns the task. `respond` must return its responses in the same order as the queries.
     pub(super) fn new<F>(respond: impl Fn(Vec<Q>) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Vec<Result<R, RepositoryError>>> + Send,
@@ -36,7 +36,8 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
         Self(sender)
     }
 
-    /// Returns the response of a batch that begins after this call.
+    /// Submits a query and waits for its response, which always comes from a batch that starts
+    /// after this call.
     pub(super) async fn submit(&self, query: Q, size: usize) -> Result<R, RepositoryError> {
         let (caller, response) = oneshot::channel();
         // Sending fails only if the task that runs the batches has ended. Ignore that here: the
@@ -46,7 +47,8 @@ impl<Q: Send + 'static, R: Send + 'static> Batcher<Q, R> {
     }
 }
 
-/// Waits for a question, and adds those behind it. Leaves out those whose callers are gone.
+/// Waits for a query, and batches it with those queued behind it. Skips queries whose callers were
+/// cancelled.
 async fn next_batch<Q, R>(
     waiting: &mut UnboundedReceiver<QueuedQuery<Q, R>>,
 ) -> Option<Vec<QueuedQuery<Q, R>>> {

@@ -1,10 +1,10 @@
-//! Carries the journal of the first release into the database, when the repository is opened.
+//! Moves the first release's journal from Redis into the database when the repository is opened.
 //!
-//! That release applied all operations in Redis, and wrote them to the database from a journal.
-//! Its requests keep their ids and their order here, so each is written once, even if several
-//! instances start together or one is killed. A request is written only while its rows still have
-//! its epochs, because a later epoch may have sold its units again. All others join the rejected
-//! orders, which `stock reconcile` lists.
+//! That release applied all operations in Redis, and wrote them to the database from a journal. Its
+//! requests keep their ids and their order here, so each is written once, even if several instances
+//! start together or one is killed. A request is written only if its rows are still in the epochs
+//! in which it was accepted, because a later epoch may have sold its units again. All other
+//! requests are added to the rejected orders, which `stock reconcile` lists.
 
 mod database;
 mod entry;
@@ -19,13 +19,13 @@ use super::redis::{REFUSED_STREAM_KEY, REQUEST_IDS_KEY, ResidentRedis, StreamEnt
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
-/// The most entries that are read at once.
+/// The maximum number of stream entries that one `XRANGE` reads.
 const MAX_ENTRIES_PER_READ: usize = 64;
 
-/// A transaction takes no further entry once it has so many requests.
+/// No more entries are added to a transaction once it has this many requests.
 const MAX_REQUESTS_PER_TRANSACTION: usize = 2_000;
 
-/// The rejected requests of each entry that leaves a stream, by the id of the entry.
+/// Maps the id of each entry that is to be removed from a stream to the entry's rejected requests.
 type RejectionsByEntry = HashMap<String, Vec<RejectedRequest>>;
 
 fn resident_key(name: &str) -> String {
@@ -67,7 +67,8 @@ pub(super) async fn migrate_to_database(
     redis.query(cmd("UNLINK").arg(&rest)).await
 }
 
-/// Ends the sales of an instance of that release. After a rollback it loads the records again.
+/// Stops any instance of the first release from selling its records. If the upgrade is rolled back,
+/// that release loads the records again.
 async fn stop_legacy_sales(redis: &ResidentRedis) -> Result<(), RepositoryError> {
     let records: Vec<String> = redis
         .query(cmd("SMEMBERS").arg(resident_key("records")))
@@ -106,8 +107,9 @@ async fn write_journal(redis: &ResidentRedis, store: &Store) -> Result<(), Repos
     }
 }
 
-/// Lists the records that contradicted the database under that release, and the requests that it
-/// kept of them for an operator's decision. It has written their changes of other records.
+/// Adds to the rejected orders each record that the first release found to contradict the database,
+/// along with the requests for it that were kept for an operator to decide. That release has
+/// already written those requests' changes to other records.
 async fn report_diverged_records(redis: &ResidentRedis) -> Result<(), RepositoryError> {
     let diverged: HashMap<String, String> = redis
         .query(cmd("HGETALL").arg(resident_key("diverged")))
@@ -143,7 +145,8 @@ async fn report_diverged_records(redis: &ResidentRedis) -> Result<(), Repository
     Ok(())
 }
 
-/// The accepted requests of the oldest entries of a stream. Damaged entries are rejected already.
+/// Reads the accepted requests from the oldest entries of a stream. Damaged entries are returned as
+/// rejections.
 async fn read_oldest_entries(
     redis: &ResidentRedis,
     stream: &str,
@@ -169,7 +172,8 @@ async fn read_oldest_entries(
     Ok((accepted, rejections))
 }
 
-/// Removes entries from a stream, and lists their rejected requests.
+/// Removes entries from a stream, and adds their rejected requests to the stream of rejected
+/// orders.
 async fn remove_entries(
     redis: &ResidentRedis,
     stream: &str,
@@ -192,7 +196,8 @@ async fn remove_entries(
         .await
 }
 
-/// Moves the request ids of a hash, so that a client's retry gets its first response.
+/// Moves request ids from one of the first release's hashes into the current set, so that a
+/// client's retry gets the original response.
 async fn move_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), RepositoryError> {
     let mut scan = 0;
     loop {

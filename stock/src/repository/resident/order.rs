@@ -1,4 +1,5 @@
-//! An order that Redis has accepted and the database does not have yet: how the stream contains it.
+//! The format in which the Redis stream stores an order that is accepted but not yet in the
+//! database.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -6,7 +7,7 @@ use std::fmt;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId, ResidentAccess};
 
-/// Where an order is in the stream. Later orders have larger places.
+/// The id of an order's entry in the Redis stream. Later orders have larger ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct StreamId {
     pub(super) milliseconds: u64,
@@ -29,7 +30,7 @@ impl fmt::Display for StreamId {
     }
 }
 
-/// An order of the stream.
+/// An order that was read from the stream.
 #[derive(Debug, Clone)]
 pub(super) struct PlacedOrder {
     pub(super) stream_id: StreamId,
@@ -40,7 +41,7 @@ pub(super) struct PlacedOrder {
 /// Variant, warehouse, quantity, order and expiry of each change.
 type EncodedChanges = Vec<(u64, u64, u64, Option<String>, Option<u64>)>;
 
-/// The text from which [`PlacedOrder::parse`] makes the order again.
+/// Serializes an order's changes for the stream. [`PlacedOrder::parse`] reads them back.
 pub(super) fn encode(request: &Request) -> String {
     let change = |change: &Change| {
         (
@@ -55,7 +56,7 @@ pub(super) fn encode(request: &Request) -> String {
     serde_json::to_string(&encoded).unwrap_or_default()
 }
 
-/// The request of an entry of the stream.
+/// Rebuilds the request from a stream entry's fields. Returns `None` if the entry is damaged.
 fn parse_request(fields: &HashMap<String, String>) -> Option<Request> {
     let mut changes = Vec::with_capacity(1);
     let encoded: EncodedChanges = serde_json::from_str(fields.get("order")?).ok()?;
@@ -82,7 +83,7 @@ impl PlacedOrder {
         Self { stream_id, request }
     }
 
-    /// Whether it takes units of one of these records.
+    /// Whether this order takes units from any of these records.
     pub(super) fn touches_any(&self, keys: &[StockKey]) -> bool {
         self.request
             .iter()

@@ -1,4 +1,5 @@
-//! Compares what Redis and the database have of a resident record, while instances sell it.
+//! Compares a resident record's state in Redis and in the database, while instances keep selling
+//! it.
 
 use super::Resident;
 use super::redis::RefusedOrder;
@@ -66,7 +67,8 @@ impl Resident {
         }))
     }
 
-    /// The levels of a record at a recent version, if the log also explains the present ones.
+    /// Looks up a record's levels at a recent version in the log. Returns `None` unless the log
+    /// also matches the record's current levels.
     async fn levels_at(
         &self,
         present: StockRecord,

@@ -1,7 +1,8 @@
-//! The commands for the Redis of resident records, except for `take`.
+//! The Redis commands for resident records. The command that places orders is in `take`.
 //!
 //! NOTE: a server that has reached `maxmemory` must reject only new orders, or it could never be
-//! emptied. So no command here uses MULTI, and all other scripts begin with a removal.
+//! emptied. So no command here uses MULTI, and every script except `take.lua` makes a deletion its
+//! first write.
 
 mod connection;
 mod row;
@@ -34,18 +35,18 @@ pub(super) const ORDERS_STREAM_KEY: &str = "product_stock:resident:orders";
 /// The stream of orders that the database has rejected.
 pub(super) const REFUSED_STREAM_KEY: &str = "product_stock:resident:refused";
 
-/// The ids of the newest requests, by their time.
+/// The sorted set of recent request ids, scored by time.
 pub(super) const REQUEST_IDS_KEY: &str = "product_stock:resident:requests";
 
-/// How long the mark of a record lasts unless it is renewed. If the instance dies, the record can
-/// be loaded again after this time.
+/// How long a record stays marked for release unless the mark is renewed. If the instance dies, the
+/// record can be loaded again after this time.
 pub(super) const RELEASE_MARK_TTL_MS: u64 = 2_000;
 
-/// The Redis of resident records.
+/// A client for the Redis server that holds the resident records.
 #[derive(Debug)]
 pub(super) struct ResidentRedis {
     connector: Connector,
-    /// The most orders that the stream may contain.
+    /// The maximum number of orders in the stream.
     pub(super) max_backlog: u64,
     /// Whether the server has rejected a command for lack of memory.
     was_full: AtomicBool,
@@ -54,14 +55,15 @@ pub(super) struct ResidentRedis {
 /// An order that can leave the stream, with the reason if the database has rejected it.
 pub(super) type SettledOrder = (StreamId, Option<String>);
 
-/// What waits in the stream.
+/// A summary of the unwritten orders in the stream.
 #[derive(Debug)]
 pub(super) struct PendingOrders {
-    /// The place of the newest order.
+    /// The stream id of the newest order.
     pub(super) newest: Option<StreamId>,
-    /// The records that have orders there.
+    /// The records that have orders in the stream.
     pub(super) keys: Vec<StockKey>,
-    /// The records whose count Redis does not have. They are not resident, or the count is lost.
+    /// The records for which Redis has no count of pending units, because they are not resident or
+    /// the count was lost.
     pub(super) uncounted: Vec<StockKey>,
 }
 
@@ -70,14 +72,14 @@ pub(super) struct PendingOrders {
 pub struct RefusedOrder {
     /// The id of its request.
     pub request_id: String,
-    /// Its changes, as the stream `product_stock:resident:refused` has them.
+    /// Its changes, as stored in the stream `product_stock:resident:refused`.
     pub order: String,
     /// The reason of the rejection.
     pub reason: String,
 }
 
 impl ResidentRedis {
-    /// Connects when it is first used.
+    /// Creates the client, which connects on first use.
     pub(super) fn new(redis: ConnectionInfo, database: Option<String>, max_backlog: u64) -> Self {
         Self {
             connector: Connector::new(redis, database),
@@ -157,7 +159,7 @@ impl ResidentRedis {
         .await
     }
 
-    /// Reads the state of a record and the units of its orders in the stream, at one moment.
+    /// Reads the state of a record and the units of its orders in the stream, in one atomic step.
     pub(super) async fn snapshot(
         &self,
         key: StockKey,
@@ -180,7 +182,7 @@ impl ResidentRedis {
         .await
     }
 
-    /// What waits in the stream for these records.
+    /// Finds out which of these records have unwritten orders in the stream.
     pub(super) async fn pending_orders(
         &self,
         keys: &[StockKey],
@@ -231,7 +233,7 @@ impl ResidentRedis {
         Ok(entries.iter().filter_map(order).collect())
     }
 
-    /// Whether the stream has an order at this place.
+    /// Whether the stream has an order with this id.
     pub(super) async fn has_order(&self, stream_id: StreamId) -> Result<bool, RepositoryError> {
         let stream_id = stream_id.to_string();
         Ok(!self
@@ -261,8 +263,8 @@ impl ResidentRedis {
         self.query(redis::cmd("XRANGE").arg(arguments)).await
     }
 
-    /// Replaces older rows in Redis, and removes orders from the stream, which are given in its
-    /// order. Tells instances that have copies of these records.
+    /// Stores `rows` in Redis wherever its copy is older, and removes `orders`, which must be in
+    /// stream order, from the stream. Also notifies the instances that cache these records.
     pub(super) async fn sync_after_write(
         &self,
         rows: &[StockRecord],
@@ -295,8 +297,8 @@ impl ResidentRedis {
         .await
     }
 
-    /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more, or
-    /// the record is marked.
+    /// Stores a record under a new epoch. Returns false if the epoch in Redis is no longer `seen`,
+    /// or if the record is marked for release.
     pub(super) async fn load_record(
         &self,
         record: &StockRecord,
@@ -314,8 +316,8 @@ impl ResidentRedis {
         .await
     }
 
-    /// Marks records that are about to be released, or renews their marks. Their present epochs
-    /// never take orders again. Returns these epochs.
+    /// Marks records that are about to be released, or renews their marks. Returns their current
+    /// epochs, which will never accept orders again.
     pub(super) async fn mark_for_release(
         &self,
         keys: &[StockKey],
@@ -334,8 +336,8 @@ impl ResidentRedis {
             .collect())
     }
 
-    /// Removes the marks of records, and the hashes whose epochs have `ended`. Orders stay in the
-    /// stream.
+    /// Removes the release marks of these records, and deletes each hash whose epoch is listed in
+    /// `ended`. Orders stay in the stream.
     pub(super) async fn remove_release_marks(
         &self,
         keys: &[StockKey],
@@ -355,7 +357,7 @@ impl ResidentRedis {
 /// An entry of a stream.
 pub(super) type StreamEntry = (String, HashMap<String, String>);
 
-/// The hash of a record.
+/// Returns the key of the Redis hash that stores a record.
 fn hash_key(key: StockKey) -> String {
     format!(
         "product_stock:resident:{}:{}",
@@ -367,7 +369,7 @@ fn hash_keys(keys: &[StockKey]) -> Vec<String> {
     keys.iter().copied().map(hash_key).collect()
 }
 
-/// In an error of a script, Redis 6 has the code OOM only somewhere in the text.
+/// Searches the error's text, because Redis 6 puts the OOM code in the middle of a script's error.
 fn is_out_of_memory(error: &RedisError) -> bool {
     error.to_string().contains("when used memory >")
 }

@@ -1,10 +1,10 @@
 //! Gives resident records back to the database.
 //!
-//! A *mark* in Redis ends the sale of a record, and keeps buyers from making it resident again. A
-//! request marks all its records at once, and renews the marks until it has ended.
+//! A *mark* in Redis stops a record from accepting orders, and keeps buyers from making it resident
+//! again. A request marks all its records at once, and renews the marks until it has ended.
 //!
-//! If the instance dies, the counts of pending units expire with the marks. So a missing count
-//! means that orders may wait.
+//! If the instance dies, the counts of pending units expire with the marks. So if a count is
+//! missing, the stream may still contain orders for that record.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -19,7 +19,6 @@ use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 use crate::store::PageSize;
 
-/// The pause between two renewals of marks.
 const MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MARK_TTL_MS / 4);
 
 impl Resident {
@@ -64,8 +63,8 @@ impl Resident {
         }
     }
 
-    /// Whether the record is resident in another Redis than this one, or this one has lost it.
-    /// Orders that wait there would be lost by a release.
+    /// Whether the record is resident in a different Redis server, or this server has lost it.
+    /// Releasing it would lose any orders that are pending on the other server.
     pub(crate) async fn is_elsewhere(&self, key: StockKey) -> Result<bool, RepositoryError> {
         let Some(epoch) = self.read_database_row(key).await?.resident_epoch else {
             return Ok(false);
@@ -73,8 +72,8 @@ impl Resident {
         Ok(self.redis.read_row(key).await?.epoch != Some(epoch))
     }
 
-    /// Ends the residence of these records, and does the work before a buyer can make one of them
-    /// resident again.
+    /// Moves these records back to the database, and runs `work` before a buyer can make any of
+    /// them resident again.
     pub(crate) async fn while_released<T, E: From<RepositoryError>>(
         &self,
         keys: &[StockKey],
@@ -111,8 +110,8 @@ impl Resident {
         }
     }
 
-    /// Writes the orders of marked records, and ends their residence in one transaction. Returns
-    /// the epochs that Redis had of them.
+    /// Waits until the orders of the marked records are written, then moves the records back to the
+    /// database in one transaction. Returns the epochs that they had in Redis.
     async fn end_residence(
         &self,
         keys: &[StockKey],

@@ -19,14 +19,14 @@ use crate::repository::error::RepositoryError;
 use crate::store::conflict::Cause;
 use crate::store::{Store, StoreError};
 
-/// The pause before another attempt.
+/// The pause before a request is retried after a temporary error.
 const RETRY_DELAY: Duration = Duration::from_millis(5);
 
-/// How long an order that finds too few units waits until pending orders are written.
+/// How long an order that finds too few units waits for the pending orders to be written.
 const SHORTAGE_WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a new order waits for the search of the log. Redis takes orders without the database,
-/// too.
+/// How long a new order waits for its id to be looked up in the log. The wait is limited because
+/// Redis accepts orders even when the database is down.
 const LOG_SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Resident {
@@ -51,8 +51,8 @@ impl Resident {
                 error => matches!(error, RepositoryError::Store(StoreError::Conflict(_))),
             };
             // If a response from Redis was lost, Redis may have placed the order. So remember that
-            // error in `lost`, and retry until the deadline, whatever errors follow. Only a success
-            // or a rejection shows what happened.
+            // error in `lost_response`, and retry until the deadline, whatever errors follow. Only
+            // a success or a rejection shows what happened.
             match error {
                 error @ RepositoryError::ResidentUnknown { .. } => lost_response = Some(error),
                 error
@@ -114,9 +114,9 @@ impl Resident {
     /// Places an order in Redis.
     async fn place_order(&self, request: &Request) -> JobResult {
         // If a record was recently sold out, first ask Redis whether it still is. The empty text
-        // makes `take` check the stock without placing the order. This saves a database query for
-        // each buyer of a sold-out record: `reject` checks whether the request is a retry, so the
-        // same check below is skipped.
+        // makes `take.lua` check the stock without placing the order. This saves a database query
+        // for each buyer of a sold-out record: `reject_or_replay` checks whether the request is a
+        // retry, so the same check below is skipped.
         if request
             .changes
             .iter()
@@ -195,7 +195,8 @@ impl Resident {
             .await
     }
 
-    /// Rejects an order for which these rows have too few units, unless this very order has them.
+    /// Rejects an order because `rows` have too few units. If the order is a retry that already got
+    /// its units, replays its response instead.
     async fn reject_or_replay(&self, request: &Request, rows: &[CachedRow]) -> JobResult {
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
@@ -203,8 +204,8 @@ impl Resident {
         records_after(request, rows).and(Err(residence_changed_error().into()))
     }
 
-    /// Makes sure that Redis knows all units of records that have too few. False if Redis has the
-    /// newest rows already.
+    /// Brings Redis up to date for the records that seem to have too few units. Returns false if
+    /// nothing was refreshed, for example because Redis already has the newest rows.
     async fn refresh_short_records(
         &self,
         shares: &[RecordShare],
@@ -238,7 +239,8 @@ impl Resident {
         Ok(true)
     }
 
-    /// The response to an order whose id Redis knows. Frees the id if its request was rejected.
+    /// Handles an order whose request id Redis already knows. Frees the id if the earlier request
+    /// was rejected.
     async fn handle_known_id(&self, request: &Request) -> JobResult {
         let id = &request.request_id;
         // NOTE: ask Redis about the id before searching the database's log. An order moves from
@@ -261,7 +263,8 @@ impl Resident {
         self.log_lookups.submit(request.request_id.clone(), 1).await
     }
 
-    /// The first response to a request that the log has, or a conflict. Changes no resident record.
+    /// Returns the original response to a request whose id is in the log, or a conflict if the
+    /// requests differ. Never changes a resident record.
     async fn replay_from_log(&self, request: &Request) -> JobResult {
         let request = Request {
             resident_access: ResidentAccess::InEpochs(Vec::new()),
@@ -270,7 +273,7 @@ impl Resident {
         self.db_repository.run(Job::new(request)).await
     }
 
-    /// Changes records in the database, and tells Redis.
+    /// Applies a request in the database, then updates the copies of its records in Redis.
     async fn apply_in_database(&self, request: &Request) -> JobResult {
         self.sync
             .wait_until_written(&request.keys(), self.retry_timeout)
@@ -294,7 +297,7 @@ impl Resident {
         Ok(answer)
     }
 
-    /// Ends the residence of records and changes them in the database.
+    /// Moves the request's records out of Redis, then applies the request in the database.
     async fn release_and_apply(&self, request: &Request) -> JobResult {
         let keys = request.keys();
         let change = async { self.db_repository.run(Job::new(request.clone())).await };
@@ -303,7 +306,7 @@ impl Resident {
     }
 }
 
-/// Says of each id whether the log has it.
+/// Returns, for each request id, whether it is in the log.
 pub(super) async fn are_logged(
     store: Arc<Store>,
     ids: Vec<RequestId>,
@@ -317,7 +320,8 @@ pub(super) async fn are_logged(
     }
 }
 
-/// The records after each change of an order, from the records before it, which are sorted by key.
+/// Computes the record after each change of an order. `rows` are the records before the order,
+/// sorted by key.
 fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, JobError> {
     let mut records: Vec<_> = rows
         .iter()
@@ -336,7 +340,8 @@ fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecor
     changes.collect()
 }
 
-/// Whether the request was checked and rejected. Then no earlier attempt has applied it either.
+/// Whether the request was checked and rejected, which also proves that no earlier attempt has
+/// applied it.
 pub(super) fn is_final_rejection(error: &RepositoryError) -> bool {
     match error {
         RepositoryError::Rejected(error) => !matches!(error, Rejection::Resident { .. }),
@@ -344,7 +349,7 @@ pub(super) fn is_final_rejection(error: &RepositoryError) -> bool {
     }
 }
 
-/// A record is being loaded or released.
+/// Returns the retryable error for a record that is being loaded into Redis or released.
 fn residence_changed_error() -> RepositoryError {
     Cause::ResidenceChanged.into()
 }

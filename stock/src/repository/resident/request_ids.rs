@@ -1,7 +1,7 @@
 //! The request ids that Redis knows: those of orders, and those that other requests have claimed.
 //!
 //! `take.lua` places no order under a known id. A request that runs in the database claims its id
-//! first. So of two requests with one id, Redis decides which comes first.
+//! first. So if two requests have the same id, Redis decides which one comes first.
 
 use redis::{FromRedisValue, ToRedisArgs};
 
@@ -19,11 +19,11 @@ pub(super) enum IdUse {
     Waiting,
     /// A request that may be running in the database.
     Claimed,
-    /// Nothing. Only the log knows whether an earlier request was applied.
+    /// No request is using the id now. Only the log knows whether an earlier request was applied.
     Idle { score: u64 },
 }
 
-/// Keeps orders from using a request id. It ends by itself after a minute.
+/// A claim on a request id, which keeps orders from using it. It expires after a minute.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct IdClaim {
     score_before: u64,
@@ -41,8 +41,8 @@ impl ResidentRedis {
         })
     }
 
-    /// Claims an id. `None` if an order in the stream has it. Claims do not exclude each other,
-    /// because the log decides between their requests.
+    /// Claims an id. `None` if an order in the stream has it. Several requests can claim the same
+    /// id at once, because the database's log lets only one of them apply.
     pub(super) async fn claim_id(
         &self,
         id: &RequestId,
@@ -74,7 +74,7 @@ impl ResidentRedis {
             .await
     }
 
-    /// Frees the memory of old ids. The log has those whose requests were applied.
+    /// Deletes old ids to free memory. The ids of applied requests remain in the log.
     pub(super) async fn prune_old_ids(&self) -> Result<(), RepositoryError> {
         self.eval_ids_script("shed").await
     }

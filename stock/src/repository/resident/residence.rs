@@ -1,9 +1,9 @@
 //! Makes records resident. `release` gives them back to the database.
 //!
-//! An epoch is the time from one load of a record to the next. The row in the database has its
-//! number, and so has the hash in Redis. Scripts reject other epochs. Before a record is loaded or
-//! released, the database gets all its orders. Both raise the fence of the row, so that no writer
-//! that has read the row before can write over it.
+//! An epoch is the time from one load of a record to the next. Its number is stored both in the
+//! database row and in the Redis hash. Scripts reject other epochs. Before a record is loaded or
+//! released, all its orders are written to the database. Loading and releasing both raise the row's
+//! fencing token, so that a transaction that read the row earlier cannot overwrite it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,20 +21,20 @@ use crate::repository::error::RepositoryError;
 use crate::store::conflict::Cause;
 use crate::store::{StoreError, Transaction};
 
-/// How long the database may take to get the orders of a record.
+/// How long to wait for a record's pending orders to be written to the database.
 pub(super) const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often the row of a record is read because units are missing.
+/// A record that has too few units is reread from the database at most this often.
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What this instance knows of resident records.
 #[derive(Debug)]
 pub(super) struct ResidenceCache {
-    /// The epochs that both the database and Redis had.
+    /// For each record, the epoch on which the database and Redis last agreed.
     pub(super) epochs: Cache<StockKey, u64>,
-    /// Callers that need the same record wait for one load.
+    /// A mutex for each record, so that concurrent callers share one load.
     loads: Cache<StockKey, Arc<Mutex<()>>>,
-    /// Records whose rows were read a moment ago, because units were missing.
+    /// The records that were just reread from the database because they had too few units.
     refreshed: Cache<StockKey, ()>,
 }
 
@@ -49,20 +49,21 @@ impl ResidenceCache {
         }
     }
 
-    /// Whether units of the record were missing a moment ago.
+    /// Whether the record had too few units for an order a moment ago.
     pub(super) fn was_recently_short(&self, key: StockKey) -> bool {
         self.refreshed.contains_key(&key)
     }
 
-    /// Whether the record's row may be read again because units are missing.
+    /// Returns whether a record with too few units may be reread from the database now. If so,
+    /// holds off further refreshes for `MIN_REFRESH_INTERVAL`.
     pub(super) fn try_start_refresh(&self, key: StockKey) -> bool {
         self.refreshed.entry(key).or_insert(()).is_fresh()
     }
 }
 
 impl Resident {
-    /// The record with the units that Redis has promised. If the record is not resident, it comes
-    /// from the database.
+    /// Reads a record from Redis, counting its pending units as locked. A record that is not
+    /// resident is read from the database instead.
     pub(super) async fn read_with_pending(
         &self,
         key: StockKey,
@@ -102,7 +103,8 @@ impl Resident {
             .ok_or(Rejection::NotFound { key }.into())
     }
 
-    /// The epoch that both the database and Redis have of a record. Makes it resident if it is not.
+    /// Returns the record's epoch, on which the database and Redis agree. Loads the record into
+    /// Redis first if necessary.
     pub(super) async fn ensure_resident(&self, key: StockKey) -> Result<u64, RepositoryError> {
         if let Some(epoch) = self.residences.epochs.get(&key) {
             return Ok(epoch);
@@ -137,8 +139,9 @@ impl Resident {
         }
     }
 
-    /// Makes a record resident in a new epoch; the row is as the caller has read it. Scripts reject
-    /// the old epoch, so no order can join those that are written first.
+    /// Loads a record into Redis under a new epoch. `row` is the row as the caller read it. Pending
+    /// orders are written first, and no new order can slip in among them, because the scripts
+    /// reject the old epoch.
     async fn load_into_redis(&self, row: &StockRow) -> Result<u64, RepositoryError> {
         let key = row.record.key;
         if row.resident_epoch.is_some() {
@@ -163,8 +166,8 @@ impl Resident {
         Ok(epoch)
     }
 
-    /// Changes the residence of rows, unless another instance has done so for one of them since the
-    /// caller read it. They must be sorted by key.
+    /// Sets the resident epoch of `rows`, which must be sorted by key. Fails if another instance
+    /// has changed the epoch of any of them since the caller read it.
     pub(super) async fn set_residence(
         &self,
         rows: &[StockRow],
@@ -224,8 +227,8 @@ impl Resident {
     }
 }
 
-/// Warns if the row was resident, and Redis had no epoch of the record. Call it only after the row
-/// has been changed: until then, another instance may just have released the record.
+/// Logs a warning if the row was resident but Redis had no epoch for the record. Call it only after
+/// the row has been changed: until then, another instance may just have released the record.
 pub(super) fn warn_if_lost(row: &StockRow, epoch_in_redis: Option<u64>) {
     if row.resident_epoch.is_some() && epoch_in_redis.is_none() {
         tracing::warn!(

@@ -12,11 +12,13 @@ use crate::store::{Store, StoreError};
 pub(super) enum Route {
     /// Redis takes the units, and the stream carries the request to the database.
     Redis,
-    /// In the database, after the orders of its records were written. They stay resident.
+    /// The request runs in the database once its records' pending orders are written. The records
+    /// stay resident.
     Database,
-    /// In the database, after the residence of its records has ended.
+    /// The request runs in the database once its records have been moved out of Redis.
     ReleaseFirst,
-    /// The log has its id, so the database replays it and changes nothing.
+    /// The request's id is already in the log, so the database replays the response and changes
+    /// nothing.
     Replay,
 }
 
@@ -59,8 +61,8 @@ impl Route {
         }
     }
 
-    /// The stream carries the lock of a whole order as a basket. So a lock that does more needs the
-    /// database.
+    /// Routes the lock of a whole order. The stream stores such a lock as a plain basket, so a lock
+    /// that must do more than a basket has to run in the database.
     async fn for_order_lock(request: &Request, store: &Store) -> Result<Self, StoreError> {
         let holds = store.holds_for(request).await?;
         if holds.is_empty() {

@@ -1,7 +1,7 @@
 //! The sync task: it writes the orders of the stream to the database, and updates Redis.
 //!
 //! Orders are written through the normal repository, with their own request ids. So each is written
-//! only once, even if several instances try. The lease only saves work.
+//! only once, even if several instances try. The lease only avoids duplicate work.
 //!
 //! The task may have read an order just before Redis lost it. If the record has a new epoch by
 //! then, the task drops the order, because Redis may have sold its units again.
@@ -29,29 +29,30 @@ use crate::repository::error::RepositoryError;
 use crate::repository::{Redlocked, StockRepository as _};
 use crate::store::conflict::Cause;
 
-/// The lease of the instance that writes orders.
+/// The lock whose holder writes the orders to the database.
 const SYNC_LOCK_NAME: &str = "lock:product_stock:resident:sync";
 
 /// How long the lease lasts unless it is renewed. If its instance dies, another one writes orders
 /// after this time.
 const SYNC_LEASE_TTL: Duration = Duration::from_secs(2);
 
-/// The most orders that are written at once.
+/// The maximum number of orders that one round reads from the stream and writes.
 const MAX_ORDERS_PER_ROUND: usize = 1_000;
 
-/// How often the task looks for orders of other instances: usually, and while a caller waits for
-/// them.
+/// How often the task normally checks for orders that other instances have placed.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How often the task checks for orders while a caller is waiting for them to be written.
 const URGENT_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// The pause after a failure.
+/// The pause after a round has failed.
 const ERROR_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// How often the task asks for the lease while another instance has it.
 const LEASE_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long an order waits for its record. If the record is stuck, other orders go on, and it is
-/// tried again.
+/// How long an order waits for its record. If the record is stuck, the other orders proceed and
+/// this one is retried later.
 const ORDER_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Writes the orders of the stream to the database.
@@ -64,22 +65,23 @@ pub(super) struct SyncTask {
     /// How long orders may wait.
     lag: Duration,
     wake: Notify,
-    /// Callers that wait for orders to be written receive from it.
+    /// Publishes the oldest unwritten orders to the callers that are waiting for orders to be
+    /// written.
     unwritten: watch::Sender<UnwrittenOrders>,
     stop: CancellationToken,
 }
 
-/// The oldest orders of the stream, as they were at some moment.
+/// A snapshot of the oldest orders in the stream.
 #[derive(Debug, Default)]
 struct UnwrittenOrders {
-    /// When the task began to read them.
+    /// When the task started taking the snapshot.
     at: Option<Instant>,
     orders: Arc<[PlacedOrder]>,
 }
 
 impl UnwrittenOrders {
-    /// Whether the database has all orders of these records up to `newest`, which was in the stream
-    /// at `since`. Without records, whether it has all orders.
+    /// Whether this snapshot proves that all orders for `keys` are written, up to the order
+    /// `newest`, which was in the stream at `since`. An empty `keys` stands for all records.
     fn shows_all_written(&self, keys: &[StockKey], newest: StreamId, since: Instant) -> bool {
         let is_whole = self.orders.len() < MAX_ORDERS_PER_ROUND
             || self
@@ -126,8 +128,9 @@ impl SyncTask {
         self.stop.cancel();
     }
 
-    /// Waits until the database has the orders that the stream has now for these records, or all
-    /// orders if no records are given. They are written without waiting for the lag.
+    /// Waits until the orders that are currently in the stream for these records have been written
+    /// to the database. An empty `keys` stands for all records. The orders are written right away,
+    /// regardless of the lag.
     ///
     /// # Errors
     ///
@@ -204,8 +207,8 @@ impl SyncTask {
         self.unwritten.receiver_count() > 0
     }
 
-    /// Writes the oldest orders, if it is time and no other instance does so. False if there was
-    /// nothing to do.
+    /// Writes the oldest orders if they are due and no other instance is writing them. Returns
+    /// false if there was nothing to do.
     async fn run_round(&self, state: &mut SyncState) -> Result<bool, RepositoryError> {
         let at = Instant::now();
         state.is_draining |= self.redis.take_was_full();
@@ -254,7 +257,8 @@ impl SyncTask {
             || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.redis.max_backlog / 2))
     }
 
-    /// Writes orders to the database. Those that it has by now, or has rejected, leave the stream.
+    /// Writes orders to the database. Each order that is now written or was rejected is removed
+    /// from the stream.
     async fn write_orders(&self, orders: &[PlacedOrder]) -> Result<(), RepositoryError> {
         let (mut records, mut settled, mut failure) = (Vec::new(), Vec::new(), None);
         for outcome in join_all(orders.iter().map(|order| self.write_order(order))).await {
@@ -275,7 +279,8 @@ impl SyncTask {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Writes an order. Returns its records after that, and the order as it leaves the stream.
+    /// Writes one order. Returns its updated records, and its stream id with the reason if it was
+    /// rejected.
     async fn write_order(
         &self,
         order: &PlacedOrder,
@@ -295,8 +300,8 @@ impl SyncTask {
         Ok((Vec::new(), (stream_id, Some(reason))))
     }
 
-    /// Applies an order. If another request has its id by now, the order gets an id made of its
-    /// place. It was acknowledged, so it must keep its units.
+    /// Applies an order. If another request has taken its id in the meantime, the order gets a new
+    /// id derived from its stream id, because an acknowledged order must keep its units.
     async fn apply_under_free_id(
         &self,
         stream_id: StreamId,
@@ -357,15 +362,15 @@ struct SyncState {
     lease: Option<Guard>,
     /// When the task last tried to get the lease.
     tried_at: Option<Instant>,
-    /// Since when the stream has not been empty.
+    /// The time since which the stream has had orders waiting.
     waiting_since: Option<Instant>,
-    /// Whether Redis has run out of memory since the stream was last empty. Orders have no lag
-    /// then.
+    /// Whether Redis has run out of memory since the stream was last empty. If so, orders are
+    /// written without waiting for the lag.
     is_draining: bool,
 }
 
 impl SyncState {
-    /// Whether this instance has the lease, after trying to get it.
+    /// Tries to acquire the lease if necessary, and returns whether this instance holds it.
     async fn try_acquire_lease(&mut self, redlock: &Redlock) -> bool {
         let is_held = self.lease.as_ref().is_some_and(|lease| lease.is_valid());
         if !is_held

@@ -1,4 +1,4 @@
-//! Writes requests of the journal to the database, under the locks of their rows.
+//! Writes the journal's requests to the database while holding their row locks.
 
 use std::collections::HashSet;
 
@@ -7,11 +7,12 @@ use crate::domain::record::{RowWrite, StockRecord};
 use crate::domain::unit_of_work::UnitOfWork;
 use crate::store::{Store, StoreError, Transaction};
 
-/// How often a transaction waits for its rows. Instances that start together want the same ones.
+/// How many times a conflicting transaction is tried. Instances that start together compete
+/// for the same rows.
 const MAX_ATTEMPTS: u32 = 10;
 
-/// The records after the requests that the database has now, and the other requests with the
-/// reason.
+/// The updated records of the requests that are now in the database, and the rejected requests,
+/// each with its reason.
 pub(super) type RecordsAndRejections<'a> = (Vec<StockRecord>, Vec<(&'a AcceptedRequest, String)>);
 
 /// Writes the requests in one transaction, in their order.

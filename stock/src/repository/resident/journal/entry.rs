@@ -12,8 +12,9 @@ type StoredRecords = Vec<(u64, u64, String)>;
 /// The field `q`: id, an unused number, and the changes of each request.
 type StoredRequests = Vec<(String, u64, Vec<StoredChange>)>;
 
-/// Index in [`StoredRecords`], index in [`Operation::ALL`], quantity, order, seconds until the
-/// expiry, an unused number, and for the unlock of an expired hold its end in microseconds.
+/// One change, stored as: its index in [`StoredRecords`], its index in [`Operation::ALL`], the
+/// quantity, the order id, the seconds until it expires, an unused number, and, if it unlocks an
+/// expired hold, that hold's expiry time in microseconds.
 type StoredChange = (
     usize,
     usize,
@@ -27,13 +28,13 @@ type StoredChange = (
 /// The letter in the field `v` for a request that was applied.
 const APPLIED_FLAG: u8 = b'y';
 
-/// Request id, changes and reason, as the stream of refused orders has them.
+/// The request id, the changes and the reason, as stored in the stream of rejected orders.
 pub(super) type RejectedRequest = [String; 3];
 
 /// A request that was applied in Redis, and acknowledged.
 #[derive(Debug)]
 pub(super) struct AcceptedRequest {
-    /// The id of its entry.
+    /// The id of the stream entry that contains the request.
     pub(super) entry_id: String,
     pub(super) request: Request,
     /// The epoch of each of its records.
@@ -41,7 +42,8 @@ pub(super) struct AcceptedRequest {
 }
 
 impl AcceptedRequest {
-    /// The request with only its changes of the record `VARIANT:WAREHOUSE`, if it has any.
+    /// Keeps only the changes to `record`, which is given as `VARIANT:WAREHOUSE`. Returns `None` if
+    /// there are none.
     pub(super) fn restrict_to_record(mut self, record: &str) -> Option<Self> {
         let name = |key: StockKey| format!("{}:{}", key.variant_id, key.warehouse_id);
         self.request
@@ -116,7 +118,7 @@ pub(super) fn parse(
         .collect()
 }
 
-/// Keeps all fields of a damaged entry.
+/// Turns a damaged entry into a rejection that preserves all of its fields.
 pub(super) fn reject_unreadable(
     entry_id: &str,
     fields: &HashMap<String, String>,

@@ -1,8 +1,9 @@
 //! The connection to the Redis of resident records.
 //!
-//! A server is known by its `run_id`, which a restart changes. A broken connection is replaced by a
-//! new one. Commands that were sent on the old one may still arrive, so the server is told to end
-//! it before the new one is used. From then on a later response can be relied on.
+//! A server is identified by its `run_id`, which changes when it restarts. A broken connection is
+//! replaced by a new one. Commands that were sent on the old one may still arrive, so the server is
+//! told to kill it before the new one is used. After that, no late command can invalidate a
+//! response on the new connection.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,7 +35,7 @@ struct ConnectorState {
     /// The newest connection, which may be broken.
     newest: Option<Connection>,
     failures: Failures,
-    /// The last failure to connect, and until when there is no other attempt.
+    /// The last connection error, and the earliest time for the next attempt.
     last_failure: Option<(RedisError, Instant)>,
 }
 
@@ -43,12 +44,12 @@ struct ConnectorState {
 pub(super) struct Connection {
     pub(super) link: connection::Connection,
     pub(super) run_id: Arc<str>,
-    /// The server's number for this connection.
+    /// The connection's `CLIENT ID` on the server.
     client_id: i64,
 }
 
 impl Connector {
-    /// Connects when it is first used.
+    /// Creates the connector, which connects on first use.
     pub(super) fn new(redis: ConnectionInfo, database: Option<String>) -> Self {
         Self {
             redis,
@@ -62,7 +63,7 @@ impl Connector {
         self.redis.redis_settings().db()
     }
 
-    /// The connection in use, or a new one.
+    /// Returns the current connection, or opens a new one if there is none or it is broken.
     pub(super) async fn get(&self) -> RedisResult<Connection> {
         let mut state = self.state.lock().await;
         if let Some(connection) = state
@@ -96,7 +97,7 @@ impl Connector {
         }
     }
 
-    /// Connects, and has the server end the broken connection before.
+    /// Opens a new connection, and kills the `broken` one on the server before returning it.
     async fn connect(&self, broken: Option<&Connection>) -> RedisResult<Connection> {
         let mut link = connection::Connection::open(&self.redis, RESPONSE_TIMEOUT, |_| ()).await?;
         let mut hello = redis::pipe();
@@ -133,8 +134,8 @@ impl Connector {
 }
 
 impl Connection {
-    /// Has the connection replaced if the error says that it is broken, or that the server has
-    /// become a replica.
+    /// Marks the connection for replacement if the error shows that it is broken, or that the
+    /// server has become a replica.
     pub(super) fn report_error(&self, error: &RedisError) {
         // Search the whole text for READONLY, because Redis 6 puts that code in the middle of a
         // script's error.
@@ -144,8 +145,8 @@ impl Connection {
     }
 }
 
-/// Warns of a server that is new to this instance, if it may lack accepted orders now or after a
-/// failover.
+/// Logs a warning if a server that is new to this instance may be missing accepted orders, or could
+/// lose some in a failover.
 fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
     if previous.is_some() {
         tracing::warn!(
@@ -168,7 +169,8 @@ fn info_field<'a>(info: &'a str, name: &str) -> &'a str {
     line.map_or("", str::trim)
 }
 
-/// The `run_id` of a server that can keep resident records, from its response to INFO.
+/// Returns the `run_id` from a server's response to INFO, or an error if the server is unsuitable
+/// for resident records.
 fn run_id_if_suitable(info: &str) -> RedisResult<String> {
     let value = |name| info_field(info, name);
     let is_sentinel = [value("redis_mode"), value("server_mode")].contains(&"sentinel");

@@ -1,4 +1,4 @@
-//! A resident record as its hash in Redis has it.
+//! Parses the Redis hash of a resident record.
 
 use redis::Value;
 
@@ -10,21 +10,22 @@ use crate::redis::record;
 /// The `run_id` of a record that is being released.
 pub(super) const RELEASING_RUN_ID: &str = "leaving";
 
-/// The fields that a hash has before those of the record, in the order in which `take` returns
-/// them.
+/// The hash fields that are read ahead of the record's own fields, in the order in which `take.lua`
+/// returns them.
 pub(super) const RESIDENCE_FIELDS: [&str; 3] = ["run_id", "epoch", "pending"];
 
 /// The state of a record in Redis.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CachedRow {
     pub(crate) epoch: Option<u64>,
-    /// Whether this run of the server may promise its units.
+    /// Whether Redis may accept orders for the record, which it must have loaded since its last
+    /// restart.
     pub(crate) accepts_orders: bool,
-    /// Whether an instance is about to release it.
+    /// Whether an instance is about to move the record back to the database.
     pub(crate) is_being_released: bool,
     /// The newest row that Redis got from the database.
     pub(crate) record: Option<StockRecord>,
-    /// Units of orders in the stream.
+    /// The units taken by orders that are still in the stream.
     pub(crate) pending: u64,
 }
 

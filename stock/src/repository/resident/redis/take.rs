@@ -17,8 +17,8 @@ static TAKE_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!
 #[derive(Debug)]
 pub(crate) struct NewOrder {
     pub(crate) id: RequestId,
-    /// Its changes, as the stream has them. Empty if it only asks whether units are missing, and
-    /// must not be placed.
+    /// The order's changes, encoded for the stream. If this is empty, Redis only checks whether
+    /// there are too few units, and does not place the order.
     pub(crate) text: String,
     pub(crate) shares: Vec<RecordShare>,
 }
@@ -26,7 +26,7 @@ pub(crate) struct NewOrder {
 /// The result of an order.
 #[derive(Debug)]
 pub(crate) enum TakeResult {
-    /// The units are promised. The records are those before the order.
+    /// The order has its units. Contains the records as they were before the order.
     Placed(Vec<CachedRow>),
     /// A record has too few units.
     TooFewUnits(Vec<CachedRow>),
@@ -38,7 +38,7 @@ pub(crate) enum TakeResult {
     StreamFull,
 }
 
-/// The units that an order takes of a record, in the epoch in which Redis promises them.
+/// The units that an order takes from one record, and the epoch that the record must have in Redis.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecordShare {
     pub(crate) key: StockKey,
@@ -113,8 +113,8 @@ impl ResidentRedis {
 }
 
 impl NewOrder {
-    /// Only the first write of the script can be rejected, so a server that responds with an error
-    /// has done nothing.
+    /// Reports the outcome as unknown if the call was sent but got no reply. An error reply means
+    /// that nothing has changed, because Redis can reject only the script's first write.
     fn classify_error(&self, error: &RepositoryError, is_sent: bool) -> RepositoryError {
         match error.clone() {
             RepositoryError::ResidentUnavailable { source }

@@ -3,8 +3,8 @@
 //! - `commit_loop`: the waiting jobs, and the task that puts them into shared transactions
 //! - `leases`: which record has a lease
 //! - `stuck_rows`: rows that frozen processes keep locked
-//! - `stuck_keys`: unique keys that frozen processes have inserted
-//! - `transaction`: one transaction, and its retries
+//! - `transaction`: one transaction, its retries, and unique keys that frozen processes have
+//!   inserted
 //! - `lost_commit`: the outcome of a COMMIT without a response
 //! - `waits`: what a request has waited for
 //!
@@ -20,10 +20,8 @@
 mod commit_loop;
 pub mod error;
 mod job;
-mod job_result;
 mod leases;
 mod lost_commit;
-mod stuck_keys;
 mod stuck_rows;
 mod transaction;
 mod waits;
@@ -34,10 +32,9 @@ use std::time::Duration;
 use redlock::Redlock;
 
 use self::commit_loop::Queue;
-pub(crate) use self::job::{Forwarded, Job};
-pub(crate) use self::job_result::{JobError, JobResult};
+pub(crate) use self::job::{Forwarded, Job, JobError, JobResult};
 pub(crate) use self::leases::Queuing;
-use self::transaction::{JobOutcome, Leases, TransactionRunner};
+use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 pub(crate) use self::waits::{Timeline, Wait, Waits};
 use crate::metrics::Meters;
 use crate::store::{LockWait, Store};
@@ -112,7 +109,7 @@ impl Engine {
             let mut outcomes = self.runner.run([job], LockWait::Long, &leases).await;
             match outcomes.swap_remove(0) {
                 JobOutcome::KeyTaken if job.arrived.elapsed() < self.queue_timeout => {
-                    tokio::time::sleep(stuck_keys::TAKEN_KEY_RETRY_DELAY).await;
+                    tokio::time::sleep(TAKEN_KEY_RETRY_DELAY).await;
                 }
                 outcome => return outcome.into_final_result(),
             }

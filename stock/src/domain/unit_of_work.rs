@@ -6,12 +6,11 @@
 
 mod changed;
 mod draft;
-mod full_answer;
 mod limits;
 mod lines;
 mod losses;
-mod rejection;
 mod replace;
+mod result;
 mod state;
 mod whole_order;
 
@@ -29,9 +28,8 @@ use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{Change, OrderKind, Request, RequestId, WholeOrder};
 
 pub use self::changed::Changed;
-pub(crate) use self::full_answer::FullAnswer;
-pub(crate) use self::rejection::Rejected;
-pub use self::rejection::Rejection;
+pub use self::result::Rejection;
+pub(crate) use self::result::{FullAnswer, Rejected};
 
 /// The rows that a transaction has read, and the changes made to them so far. A row that is missing
 /// here is treated as missing from the database.

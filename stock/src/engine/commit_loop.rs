@@ -12,7 +12,6 @@
 //! jobs in the same message. It fails instead, and the sending instance runs it itself.
 
 mod queue;
-mod queued;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -24,12 +23,11 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::queue::Queue;
-use self::queued::QueuedJob;
+use self::queue::QueuedJob;
 use super::error::RepositoryError;
 use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseResponse, Queuing};
-use super::stuck_keys;
 use super::stuck_rows::{RowVersions, RowWaiter, StuckRows};
-use super::transaction::{JobOutcome, Leases, TransactionRunner};
+use super::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 use super::waits::Wait;
 use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
@@ -306,7 +304,7 @@ impl CommitLoop {
                     queued.finish(Err(Cause::RowsLocked.into()));
                 }
                 JobOutcome::KeyTaken => {
-                    queued.pause_until(Instant::now() + stuck_keys::TAKEN_KEY_RETRY_DELAY);
+                    queued.pause_until(Instant::now() + TAKEN_KEY_RETRY_DELAY);
                     requeued.push(queued);
                 }
                 JobOutcome::RowsLocked(rows) => {

@@ -11,8 +11,9 @@ mod steps;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use redlock::Lease;
 use tokio::time::timeout;
 
@@ -23,10 +24,8 @@ use self::planted as steps_in_use;
 #[cfg(not(feature = "failpoints"))]
 use self::steps as steps_in_use;
 use super::error::RepositoryError;
-use super::job::Job;
-use super::job_result::{JobError, JobResult};
+use super::job::{Job, JobError, JobResult};
 use super::lost_commit::check_if_committed;
-use super::stuck_keys::{KEY_SEARCH_TIMEOUT, StuckKeys};
 use super::waits::Wait;
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
@@ -35,6 +34,19 @@ use crate::domain::unit_of_work::{Changeset, UnitOfWork};
 use crate::metrics::Meters;
 use crate::store::conflict::Cause;
 use crate::store::{LockWait, Locked, Store, StoreError, Transaction};
+use crate::timing::LEASE;
+
+/// The pause before a job tries again after finding that another transaction has taken one of its
+/// unique keys.
+pub(super) const TAKEN_KEY_RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// The time limit for one search for taken keys (see [`StuckKeys`]). A search needs a read
+/// connection, and slow reads may be using all of them.
+const KEY_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How long transactions keep searching after the last taken key was seen. By then, the database
+/// server has closed the frozen process's idle session.
+const KEY_SEARCH_PERIOD: Duration = LEASE.saturating_add(Duration::from_secs(1));
 
 /// The leases that a transaction writes under.
 pub(super) type Leases = HashMap<StockKey, Lease>;
@@ -301,9 +313,52 @@ impl Batch<'_, '_> {
     }
 }
 
+/// Decides when transactions must search for unique keys that a frozen process has inserted but not
+/// committed.
+///
+/// Such a key is a request's id, a customer's turn, or a cart's revision. Inserting the same key
+/// blocks, which holds up every job in that transaction. After the first such wait, each
+/// transaction searches for its keys before it writes. A job with a taken key leaves the
+/// transaction, and tries again later. The search costs a round trip, so transactions stop
+/// searching once the frozen transaction is certain to have ended.
+#[derive(Debug, Default)]
+struct StuckKeys {
+    /// When a transaction last ran into a unique key that another transaction had inserted.
+    last_conflict_at: Mutex<Option<Instant>>,
+}
+
+impl StuckKeys {
+    /// Notes that an insert has timed out, or that a search has found a taken key.
+    fn record_conflict(&self, now: Instant) {
+        *self.last_conflict_at.lock() = Some(now);
+    }
+
+    /// Whether a transaction must search for its keys before it writes.
+    fn may_exist(&self, now: Instant) -> bool {
+        self.last_conflict_at
+            .lock()
+            .is_some_and(|at| now < at + KEY_SEARCH_PERIOD)
+    }
+}
+
 fn outcome_unknown_error(job: &Job, source: &StoreError) -> JobResult {
     Err(JobError::Error(RepositoryError::OutcomeUnknown {
         request_id: job.request.request_id.clone(),
         source: source.clone(),
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checks_for_stuck_unique_keys_run_from_a_conflict_until_the_session_timeout() {
+        let keys = StuckKeys::default();
+        let start = Instant::now();
+        assert!(!keys.may_exist(start));
+        keys.record_conflict(start);
+        assert!(keys.may_exist(start + LEASE));
+        assert!(!keys.may_exist(start + 2 * LEASE));
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{AppliedChange, Draft};
-use super::rejection::{Rejected, Rejection};
+use super::result::{Rejected, Rejection};
 use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold::Refusal;
 use crate::domain::operation::{Id, Operation};

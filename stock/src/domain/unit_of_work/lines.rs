@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::draft::{Draft, Edits};
-use super::rejection::{Rejected, Rejection};
+use super::result::{Rejected, Rejection};
 use crate::domain::hold::{Held, HoldState, Refusal};
 use crate::domain::hold_row::{HoldRow, lost_units};
 use crate::domain::levels::LevelsError;

@@ -1,7 +1,7 @@
 //! Updates an order's expired units after a lock of the whole order or a late payment.
 
 use super::draft::Draft;
-use super::rejection::Rejection;
+use super::result::Rejection;
 use crate::domain::hold::HoldState;
 use crate::domain::hold_row::{HoldRow, LostLine, lost_units};
 use crate::domain::operation::Id;

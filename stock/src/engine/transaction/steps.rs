@@ -9,7 +9,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::unit_of_work::Changeset;
 use crate::engine::error::RepositoryError;
-use crate::engine::job_result::JobError;
+use crate::engine::job::JobError;
 use crate::store::conflict::Cause;
 use crate::store::{LockWait, Locked, Needs, StoreError, Transaction};
 

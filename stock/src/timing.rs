@@ -86,7 +86,8 @@ const _: () = {
     assert!(is_shorter(SHARED_LOCK_TIMEOUT, QUEUED_LOCK_TIMEOUT));
     assert!(is_shorter(QUEUED_LOCK_TIMEOUT, DATABASE_TIMEOUT));
     // When the database stops responding, the client must close the connection first. Only later,
-    // after `LEASE`, may the server end the session and release the row locks of its transaction.
+    // after `DEFAULT_LEASE_TTL`, may the server end the session and release the row locks of its
+    // transaction.
     assert!(is_shorter(DATABASE_TIMEOUT, LEASE));
     // Instances forward requests to one elected instance, the writer. A writer that is only
     // overloaded, or waits for a locked row, must respond before the forwarding instance times out.
@@ -96,7 +97,7 @@ const _: () = {
     let longest_wait = FORWARDED_QUEUE_WAIT.saturating_add(SHORT_ROW_WAIT);
     assert!(is_shorter(longest_wait, WRITER_TIMEOUT));
     // A writer that cannot commit releases its lease, and stays out of the election for
-    // `RESIGNATION`. The other instances must check the lease within that time, so that one of them
-    // can take over.
+    // `RESIGNATION_PERIOD`. The other instances must check the lease within that time, so that one
+    // of them can take over.
     assert!(is_shorter(ELECTION_INTERVAL, RESIGNATION));
 };

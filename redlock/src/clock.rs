@@ -44,7 +44,7 @@ impl Clock {
     }
 
     /// Returns tokio's clock, with the same time of day at the start of every run.
-    pub(crate) fn replayed() -> Self {
+    pub(crate) fn reproducible() -> Self {
         let start = Duration::from_secs(1_700_000_000);
         Self::Tokio {
             epoch: start.saturating_sub(tokio_time()),
@@ -54,7 +54,7 @@ impl Clock {
 
     /// Returns tokio's clock with its time of day set `seconds` ahead. The system clock is returned
     /// unchanged.
-    pub(crate) fn wrong_by(self, seconds: i64) -> Self {
+    pub(crate) fn skewed_by(self, seconds: i64) -> Self {
         match self {
             Self::System => self,
             Self::Tokio { epoch, .. } => Self::Tokio {

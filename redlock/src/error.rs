@@ -10,7 +10,7 @@ pub use self::config::ConfigError;
 pub(crate) use self::node::FailureKind;
 pub use self::node::{Cause, NodeError, NodeFailure, join_failures, join_reasons};
 use crate::protocol::limits::TtlProblem;
-use crate::protocol::resource::{InvalidName, MAX_NAME_BYTES, MOST_READERS, default_owner};
+use crate::protocol::resource::{InvalidName, MAX_NAME_BYTES, MAX_READERS, default_owner};
 
 /// The setting that turns the restart guard off, as messages name it.
 pub(crate) const RESTART_GUARD_OFF_SETTING: &str = "RestartGuard::Off";
@@ -359,7 +359,7 @@ fn held_message(
 ) -> String {
     if too_many_readers {
         return format!(
-            "is held by {MOST_READERS} reading processes, which is the limit for one name; \
+            "is held by {MAX_READERS} reading processes, which is the limit for one name; \
              another process has to wait until one of them is done"
         );
     }

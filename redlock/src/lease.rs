@@ -469,7 +469,7 @@ impl Lease {
         let now = self.inner.nodes.clock.now();
         let end = state.ends_at();
         drop(state);
-        metrics::time(
+        metrics::record_duration(
             "redlock_held_seconds",
             None,
             now.since(self.inner.grant.start),
@@ -485,7 +485,7 @@ impl Lease {
             let claim = Arc::clone(&self.inner.grant.claim);
             background::log(move || tracing::warn!(keys = ?claim.keys(), %reason, "lease lost"));
         } else {
-            metrics::time("redlock_validity_left_seconds", None, end.since(now));
+            metrics::record_duration("redlock_validity_left_seconds", None, end.since(now));
         }
         self.inner.ended.notify_waiters();
         reason

@@ -34,11 +34,11 @@ pub(crate) fn increment_counter(
 /// Records the time since `start` in a histogram. Reads the clock only if there are metrics.
 pub(crate) fn record_time_since(name: &'static str, clock: Clock, start: Moment) {
     #[cfg(feature = "metrics")]
-    time(name, None, clock.now().since(start));
+    record_duration(name, None, clock.now().since(start));
 }
 
 /// Records a duration in a histogram, labelled with `node` if one is given.
-pub(crate) fn time(name: &'static str, node: Option<&str>, time: Duration) {
+pub(crate) fn record_duration(name: &'static str, node: Option<&str>, time: Duration) {
     #[cfg(feature = "metrics")]
     {
         let labels: Vec<_> = node

@@ -21,11 +21,11 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-pub(crate) use self::floor::LongCounters;
+pub(crate) use self::floor::LongCountersReason;
 pub use self::info::{NodeInfo, Role};
-pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
+pub(crate) use self::info::{UNVERIFIED_WARNING, WHOLE_CLUSTER_WARNING};
 pub use self::peers::Peers;
-pub(crate) use self::primary::{CONFIRMATION, LEAST_DOWN_AFTER};
+pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_DOWN_AFTER};
 #[cfg(feature = "tls-no-provider")]
 #[doc(hidden)]
 pub use self::redis::TlsFiles;
@@ -139,7 +139,7 @@ pub struct NodeStatus {
     /// How long the latest response took. The default node timeout adapts to this.
     pub(crate) response_time: Duration,
     /// Why the node keeps long counters, although the manager has no `remember_tokens`.
-    pub(crate) long_counters: Option<LongCounters>,
+    pub(crate) long_counters: Option<LongCountersReason>,
     /// The Sentinels' `down-after-milliseconds`, if it is too short to keep locks exclusive while
     /// a machine is cut off.
     pub(crate) short_down_after: Option<Duration>,
@@ -155,7 +155,7 @@ impl NodeStatus {
     /// Appends to `error` the warning that the node's URL leads to another cluster, if there is
     /// such a warning. A client that stays with the remains of a replaced cluster fails in many
     /// different ways.
-    pub(crate) fn explain(&self, error: NodeError) -> NodeError {
+    pub(crate) fn with_foreign_host_advice(&self, error: NodeError) -> NodeError {
         let mut warnings = self.warnings().iter();
         match warnings.find(|warning| warning.kind == WarningKind::ForeignHost) {
             Some(warning) => error.with_advice(&warning.text),
@@ -221,7 +221,7 @@ impl Warning {
 
     /// Whether the warning means that another client may get the same lock, in which case the
     /// lock's holder should see it.
-    pub(crate) fn concerns_exclusion(&self) -> bool {
+    pub(crate) fn threatens_exclusion(&self) -> bool {
         self.kind != WarningKind::Advice
     }
 }

@@ -11,6 +11,6 @@ pub(crate) mod renewal;
 pub(crate) mod resource;
 pub(crate) mod restart;
 
-pub use fencing::{Settlement, granted, raised};
+pub use fencing::{ChosenToken, granted_token, raised_counter};
 pub use limits::{CONNECT_GRACE_PERIOD, DEFAULT_REMEMBER_TOKENS, DEFAULT_TTL};
-pub use quorum::{Outcome, Tally, quorum};
+pub use quorum::{Tally, VoteOutcome, quorum};

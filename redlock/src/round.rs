@@ -19,7 +19,7 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::failpoint::planted;
 use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::quorum::{Outcome, Tally, quorum};
+use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
 use crate::protocol::resource::holder_id;
 
 /// The point up to which a caller waits for a round.
@@ -63,7 +63,7 @@ struct State {
 impl State {
     fn has_reached(&self, until: WaitUntil) -> bool {
         match until {
-            WaitUntil::Decided => self.tally.outcome() != Outcome::Pending,
+            WaitUntil::Decided => self.tally.outcome() != VoteOutcome::Pending,
             WaitUntil::DecidedWithCause => {
                 self.has_reached(WaitUntil::Decided) && !self.tally.may_get_too_many_rejections()
             }
@@ -150,7 +150,7 @@ impl Round {
 }
 
 impl Recipient for Round {
-    fn needs(&self, node: usize) -> bool {
+    fn needs_request(&self, node: usize) -> bool {
         !self.is_withdrawn.load(Ordering::Relaxed)
             && self.condition.as_ref().is_none_or(|holds| holds(node))
     }
@@ -202,16 +202,21 @@ impl RoundSnapshot {
             Cause::WrongType,
             "the key never expires, so it is not a lease",
         );
-        let has_waited = self.tally.outcome() == Outcome::Pending || self.has_data_on_minority();
+        let has_waited =
+            self.tally.outcome() == VoteOutcome::Pending || self.has_data_on_minority();
         let error_of = |node: usize| match &self.responses[node] {
             Some(Ok(Reply::NotHeld)) => Some(lost.clone()),
             Some(Ok(Reply::Held {
                 remaining: None, ..
             })) => Some(data.clone()),
             Some(Ok(_)) => None,
-            Some(Err(error)) => Some(nodes.status(node).explain(error.clone())),
+            Some(Err(error)) => Some(nodes.status(node).with_foreign_host_advice(error.clone())),
             None if !has_waited => None,
-            None => Some(nodes.status(node).explain(nodes.timeout_error(self.limit))),
+            None => Some(
+                nodes
+                    .status(node)
+                    .with_foreign_host_advice(nodes.timeout_error(self.limit)),
+            ),
         };
         let failure = |(node, name)| Some(NodeFailure::new(name, &error_of(node)?));
         nodes.names().enumerate().filter_map(failure).collect()

@@ -14,7 +14,7 @@ use crate::lease::renewals::Renewals;
 use crate::node::{Peers, Request};
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Claim, owner_value};
+use crate::protocol::resource::{Claim, new_lock_value};
 use crate::queue::{ATTEMPT_PERMIT_TIMEOUT, FirstReaders, Keys, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
@@ -58,7 +58,7 @@ impl Shared {
         Self {
             queue: WaitQueue::new(&nodes),
             first_readers: FirstReaders::default(),
-            renewals: Renewals::new(nodes.clock, peers.moves()),
+            renewals: Renewals::new(nodes.clock, peers.failover_signal()),
             nodes,
             prefix,
             owner,
@@ -93,7 +93,7 @@ impl Shared {
     /// Creates a claim on `keys` with a unique value. The value starts with `owner`, or by default
     /// with the manager's owner label.
     pub(crate) fn new_claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
-        let value = owner_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
+        let value = new_lock_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
         let life = self.nodes.limits.long_counter_ttl();
         let claim = Claim::new(Arc::clone(keys), value).remembered_for(life);
         Arc::new(match access {

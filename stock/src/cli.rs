@@ -201,7 +201,7 @@ fn exit_with_usage_error(error: &clap::Error) -> ! {
     let plain = error.to_string();
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
     let masked = words
-        .filter(|word| word.contains('@') || Tokens::may_be_in(word))
+        .filter(|word| word.contains('@') || Tokens::may_appear_in(word))
         .fold(plain.clone(), |text, word| {
             let value = word
                 .strip_prefix("--")

@@ -2,9 +2,9 @@
 //! API.
 //!
 //! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::decide`],
-//! [`UnitOfWork::finish`] and [`Transaction::save`]. These are private, so their types can grow.
-//! The public methods here let another program build its own repository, and such programs must
-//! keep compiling. Each method converts from or to the released types, and calls the engine's
+//! [`UnitOfWork::into_changeset`] and [`Transaction::save`]. These are private, so their types can
+//! grow. The public methods here let another program build its own repository, and such programs
+//! must keep compiling. Each method converts from or to the released types, and calls the engine's
 //! method. Those types have no fields for notes, customers or the totals of holds, so that data is
 //! left out.
 //!
@@ -19,7 +19,7 @@
 
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::{Entry, LogEntry};
+use crate::domain::log::{FullEntry, LogEntry};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::{Change, OrderId, Request};
@@ -38,7 +38,7 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one request
     /// are together, in the order of their position. Must be called before any request is applied.
     pub fn put_known(&mut self, entries: Vec<LogEntry>) {
-        self.put_logged_entries(entries.into_iter().map(Entry::from).collect());
+        self.put_logged_entries(entries.into_iter().map(FullEntry::from).collect());
     }
 
     /// The holds that these requests need, sorted and without duplicates. A request for a whole
@@ -74,7 +74,7 @@ impl UnitOfWork {
     /// Returns everything that must be written, sorted by record.
     #[must_use]
     pub fn into_writes(self) -> Writes {
-        let changeset = self.finish();
+        let changeset = self.into_changeset();
         let entries = changeset.entries.into_iter();
         Writes {
             rows: changeset.rows,
@@ -105,7 +105,7 @@ impl Transaction {
     /// one of the requests.
     pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         let changeset = Changeset {
-            entries: entries.iter().cloned().map(Entry::from).collect(),
+            entries: entries.iter().cloned().map(FullEntry::from).collect(),
             ..Changeset::default()
         };
         self.save(&changeset).await
@@ -126,7 +126,12 @@ impl Transaction {
     pub async fn put(&mut self, writes: &Writes) -> Result<(), StoreError> {
         let changeset = Changeset {
             rows: writes.rows.clone(),
-            entries: writes.entries.iter().cloned().map(Entry::from).collect(),
+            entries: writes
+                .entries
+                .iter()
+                .cloned()
+                .map(FullEntry::from)
+                .collect(),
             holds: writes.holds.iter().cloned().map(HoldRow::from).collect(),
             customer_rows: Vec::new(),
         };

@@ -32,11 +32,11 @@ use std::time::Duration;
 use redlock::Redlock;
 
 use self::commit_loop::Queue;
-pub(crate) use self::job::{Forwarded, Job, JobError, JobResult};
-pub(crate) use self::leases::Queuing;
+pub(crate) use self::job::{ForwardingConditions, Job, JobError, JobResult};
+pub(crate) use self::leases::LeaseQueuing;
 use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 pub(crate) use self::waits::{Timeline, Wait, Waits};
-use crate::metrics::Meters;
+use crate::metrics::RepositoryMetrics;
 use crate::store::{LockWait, Store};
 
 /// How long a job waits in the commit loop unless [`Engine::with_queue_timeout`] changes it.
@@ -49,7 +49,9 @@ pub(crate) enum TransactionMode {
     OnePerJob,
     /// Waiting jobs share a transaction. With a lock manager, a job for a single record usually
     /// takes its lease.
-    Shared { locks: Option<(Redlock, Queuing)> },
+    Shared {
+        locks: Option<(Redlock, LeaseQueuing)>,
+    },
 }
 
 /// Runs jobs against a store. Clones share the same runner and commit loop.
@@ -69,7 +71,7 @@ impl Engine {
             TransactionMode::OnePerJob => "row-lock",
             TransactionMode::Shared { .. } => "redlock",
         };
-        let runner = Arc::new(TransactionRunner::new(store, Meters::new(label)));
+        let runner = Arc::new(TransactionRunner::new(store, RepositoryMetrics::new(label)));
         let queue = match mode {
             TransactionMode::OnePerJob => None,
             TransactionMode::Shared { locks } => Some(Queue::start(runner.clone(), locks)),

@@ -22,7 +22,7 @@ pub(crate) fn reached(name: &str) {
 
 /// Plants the bugs that are named in `STOCK_BUGS`, separated by commas. Tests use this for
 /// processes whose failpoints they cannot set directly.
-pub(crate) fn plant() {
+pub(crate) fn plant_from_env() {
     #[cfg(feature = "failpoints")]
     for bug in std::env::var("STOCK_BUGS")
         .unwrap_or_default()
@@ -36,7 +36,7 @@ pub(crate) fn plant() {
 }
 
 /// A planted bug: leaks memory, a task or a connection for each request.
-pub(crate) fn leak() {
+pub(crate) fn leak_if_planted() {
     if planted("service-leaks-memory") {
         // Fill the memory with ones, because the system does not count pages that were never
         // written.

@@ -30,12 +30,12 @@ use std::sync::Arc;
 
 use tokio_util::task::AbortOnDropHandle;
 
-use self::advertise::Advertised;
+use self::advertise::ListenerInfo;
 use self::election::{Election, Writer};
 use self::member::Member;
 pub(crate) use self::receiver::Receiver;
 use self::sender::Sender;
-pub(crate) use self::wire::{HELLO, JOBS, MAX_MESSAGE, PREFIX};
+pub(crate) use self::wire::{HELLO_PATH, INTERNAL_PATH_PREFIX, JOBS_PATH, MAX_MESSAGE_BYTES};
 use crate::domain::operation::StockKey;
 use crate::instance::{Instance, LockSource, Mode};
 use crate::settings::RepositoryKind;
@@ -54,7 +54,7 @@ impl Forwarding {
     /// Attaches a sender to the instance's router, and starts registration and elections in the
     /// background. Returns `None` if the repository is not `redlock`, if the instance shares no
     /// lock nodes with other instances, or if no key pair can be generated.
-    pub(crate) fn start(instance: &Instance, advertised: Advertised) -> Option<Self> {
+    pub(crate) fn start(instance: &Instance, advertised: ListenerInfo) -> Option<Self> {
         let config = instance.config();
         let shares_lock_nodes = match config.locks {
             LockSource::Servers(_) => true,

@@ -60,13 +60,13 @@ impl Instance {
     /// or for lock nodes that differ from those of the other instances. Otherwise the error names
     /// the server that does not respond, and the cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
-        Self::open_with(&Config::of(settings, mode)?).await
+        Self::open_with(&Config::from_settings(settings, mode)?).await
     }
 
     /// Like [`open`](Self::open), but takes the internal [`Config`], which can gain fields that the
     /// public [`Settings`] cannot.
     pub(crate) async fn open_with(config: &Config) -> anyhow::Result<Self> {
-        failpoint::plant();
+        failpoint::plant_from_env();
         let locks = Locks::new(config)?;
         let writers = match config.repository {
             RepositoryKind::Redlock | RepositoryKind::Resident => Writers::HoldLeases,

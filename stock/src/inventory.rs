@@ -100,7 +100,7 @@ impl Inventory {
     ///
     /// Missing SKUs and records are not cached, because other instances are not notified when one
     /// is created.
-    pub(crate) async fn levels(
+    pub(crate) async fn read_by_skus(
         &self,
         skus: &[Sku],
         warehouse_ids: &[Id],
@@ -127,7 +127,7 @@ impl Inventory {
     /// Reads records for the resident repository, which has no cache. Resident records are read
     /// from Redis, because their database rows lack the orders that are not written back yet.
     async fn read_without_cache(&self, keys: &[StockKey]) -> Result<Vec<StockRecord>, Error> {
-        let rows = self.store().read_together(keys).await?;
+        let rows = self.store().read_with_shared_query(keys).await?;
         let read = |row: StockRow| async move {
             if row.resident_epoch.is_none() {
                 return Ok(row.record);

@@ -60,7 +60,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ///
     /// As [`apply`](Self::apply).
     fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(run_order(self, order)))
+        Box::pin(into_public_result(run_order(self, order)))
     }
 
     /// Like `apply`, but its error has more details, such as the rejected line. The repositories of
@@ -135,7 +135,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
 }
 
 /// Awaits a job, and converts its result into the type that the public API returns.
-pub(crate) async fn public_view(
+pub(crate) async fn into_public_result(
     result: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {
     Ok(result.await.map_err(JobError::into_error)?.answer)

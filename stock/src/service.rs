@@ -36,7 +36,7 @@ use self::server::layers::{self, MiddlewareState};
 use self::server::listener::{self, Listener};
 use self::server::tls;
 use crate::forwarding::Forwarding;
-use crate::forwarding::advertise::Advertised;
+use crate::forwarding::advertise::ListenerInfo;
 use crate::instance::{Instance, Mode};
 use crate::inventory::Inventory;
 use crate::metrics;
@@ -51,7 +51,7 @@ pub struct BoundListener {
     settings: ServiceSettings,
     tokens: Vec<Token>,
     /// `None` if forwarding is off.
-    advertised: Option<Advertised>,
+    advertised: Option<ListenerInfo>,
 }
 
 impl fmt::Debug for BoundListener {
@@ -261,14 +261,14 @@ impl Service {
 fn build_advertisement(
     settings: &ServiceSettings,
     bound: SocketAddr,
-) -> anyhow::Result<Option<Advertised>> {
+) -> anyhow::Result<Option<ListenerInfo>> {
     let address = match &settings.advertise {
         Some(Advertise::Off) => return Ok(None),
         Some(Advertise::At(address)) => Some(address.clone()),
         None => None,
     };
     let files = settings.base.tls()?;
-    Ok(Some(Advertised {
+    Ok(Some(ListenerInfo {
         address,
         bound,
         certificate: files.as_ref().map(pinned_tls::fingerprint).transpose()?,

@@ -47,7 +47,7 @@ use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 pub const DEFAULT_DATABASE: &str = "sqlite:stock.db";
 
 /// The default TTL of leases. `STOCK_LOCK_TTL` overrides it for `stock serve`.
-pub const LEASE: Duration = crate::timing::LEASE;
+pub const LEASE: Duration = crate::timing::DEFAULT_LEASE_TTL;
 
 /// The minimum length of the token if other machines can connect.
 pub const SHORTEST_TOKEN: usize = 16;

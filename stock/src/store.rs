@@ -67,16 +67,16 @@ use crate::domain::request::{OrderId, Request};
 use crate::domain::sku::Sku;
 use crate::error_chain::chain;
 
-pub(crate) use self::changeset::{Locked, Needs};
+pub(crate) use self::changeset::{LockedData, TransactionNeeds};
 pub(crate) use self::db::backup;
 pub use self::db::url;
 pub use self::db::url::{DatabaseUrl, InvalidDatabaseUrl};
 pub use self::error::StoreError;
 pub use self::lock_nodes::LockNodes;
 pub use self::page::{Filter, MAX_PAGE, Page, PageSize};
-pub(crate) use self::records::writes::NewRow;
-pub(crate) use self::records::{LockWait, PrefixSearch, Search};
-pub(crate) use self::skus::Binding;
+pub(crate) use self::records::writes::NewRecordRow;
+pub(crate) use self::records::{LockWait, PrefixSearch, RecordSearch};
+pub(crate) use self::skus::SkuBinding;
 pub use self::transaction::Transaction;
 
 /// A database. If it stops responding, calls fail with [`StoreError::Unavailable`] after some
@@ -89,7 +89,7 @@ pub struct Store {
     reads: Pool,
     shared: SharedQueries,
     /// Set once this process has seen an order with a record outside the default warehouse.
-    pub(crate) has_holds_elsewhere: AtomicBool,
+    pub(crate) has_holds_in_other_warehouses: AtomicBool,
     data_loss: DataLossSignal,
     /// The furthest point in the log that this process has seen, used to detect lost changes.
     log_watermark: Mutex<LogWatermark>,
@@ -101,8 +101,8 @@ struct SharedQueries {
     records: SharedQuery<StockKey, HashSet<StockKey>>,
     rows: SharedQuery<StockKey, HashMap<StockKey, StockRow>>,
     records_of_variants: SharedQuery<Id, Vec<StockKey>>,
-    variants_of_skus: SharedQuery<Sku, HashMap<Sku, Binding>>,
-    skus_of_variants: SharedQuery<Id, HashMap<Id, Binding>>,
+    variants_of_skus: SharedQuery<Sku, HashMap<Sku, SkuBinding>>,
+    skus_of_variants: SharedQuery<Id, HashMap<Id, SkuBinding>>,
     holds_of_requests: SharedQuery<Arc<Request>, HashMap<OrderId, Vec<HoldRow>>>,
     holds_of_orders: SharedQuery<OrderId, Vec<HoldRow>>,
     holds: SharedQuery<(u64, OrderId), HashMap<(u64, OrderId), Hold>>,
@@ -134,7 +134,7 @@ pub enum Writers {
 impl Default for Access {
     fn default() -> Self {
         Self {
-            lease: crate::timing::LEASE,
+            lease: crate::timing::DEFAULT_LEASE_TTL,
             writers: Writers::Queue,
             connections: 32,
         }
@@ -172,7 +172,7 @@ fn store_with_pools(url: &DatabaseUrl, pools: [Pool; 2], data_loss: DataLossSign
         transactions,
         reads,
         shared: SharedQueries::default(),
-        has_holds_elsewhere: AtomicBool::new(false),
+        has_holds_in_other_warehouses: AtomicBool::new(false),
         data_loss,
         log_watermark: Mutex::default(),
     })
@@ -240,7 +240,7 @@ impl Store {
     }
 
     /// Returns a receiver that is notified whenever the database may have lost changes.
-    pub(crate) fn setbacks(&self) -> watch::Receiver<()> {
+    pub(crate) fn subscribe_to_data_loss(&self) -> watch::Receiver<()> {
         self.data_loss.subscribe()
     }
 

@@ -10,9 +10,9 @@ use crate::clock::Moment;
 use crate::error::{Cause, ExtendError, LossReason};
 use crate::failpoint::planted;
 use crate::metrics;
-use crate::node::{CONFIRMATION, Reply, Request};
-use crate::protocol::quorum::{Outcome, quorum};
-use crate::protocol::renewal::retry_pause;
+use crate::node::{CONFIRMATION_TTL, Reply, Request};
+use crate::protocol::quorum::{VoteOutcome, quorum};
+use crate::protocol::renewal::renewal_retry_delay;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
 
 /// An extension that a quorum has confirmed.
@@ -53,7 +53,7 @@ impl Lease {
             extension_outcome(&snapshot),
             nodes.limits.validity(ttl, elapsed),
         ) {
-            (Outcome::Won, Some(validity)) => {
+            (VoteOutcome::Won, Some(validity)) => {
                 let extension = Extension {
                     round,
                     ttl,
@@ -83,17 +83,17 @@ impl Lease {
     /// the new primary will accept one, because the key on that server may have missed the latest
     /// renewals.
     pub(super) async fn check_after_primary_change(self) {
-        let check = Request::check(self.claim(), self.inner.grant.range.top);
+        let check = Request::check_held(self.claim(), self.inner.grant.range.top);
         let Some(round) = self.send_unless_over(&check) else {
             return;
         };
         let nodes = &self.inner.nodes;
-        self.renew_no_later_than(nodes.clock.now().after(CONFIRMATION));
+        self.renew_no_later_than(nodes.clock.now().after(CONFIRMATION_TTL));
         let snapshot = nodes
             .wait(
                 &round,
                 WaitUntil::DecidedWithCause,
-                CONFIRMATION,
+                CONFIRMATION_TTL,
                 Duration::ZERO,
             )
             .await;
@@ -236,7 +236,7 @@ impl Lease {
         let ttl = state.ttl;
         // Schedule the retry now, without waiting for this renewal to end. The retry may reach
         // nodes that have come back in the meantime.
-        let retry_at = now.after(retry_pause(ttl));
+        let retry_at = now.after(renewal_retry_delay(ttl));
         state.renew_at = Some(retry_at);
         if state.is_untaken {
             return None;
@@ -287,12 +287,12 @@ impl Lease {
 
 /// Returns the outcome of an extension. The planted bug `quorum-over-granted` counts only nodes
 /// that responded.
-fn extension_outcome(snapshot: &RoundSnapshot) -> Outcome {
+fn extension_outcome(snapshot: &RoundSnapshot) -> VoteOutcome {
     if planted("quorum-over-granted") {
         let replies = snapshot.responses.iter().flatten().flatten();
         let (yes, no): (Vec<_>, Vec<_>) = replies.partition(|reply| **reply == Reply::Done);
         if !yes.is_empty() && yes.len() >= quorum(yes.len() + no.len()) {
-            return Outcome::Won;
+            return VoteOutcome::Won;
         }
     }
     snapshot.tally.outcome()

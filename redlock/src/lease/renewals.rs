@@ -16,7 +16,7 @@ use tokio::task::AbortHandle;
 use super::Lease;
 use crate::background;
 use crate::clock::{Clock, Moment};
-use crate::protocol::renewal::retry_pause;
+use crate::protocol::renewal::renewal_retry_delay;
 
 /// Timers stop while a computer sleeps, so the task checks the clock at least this often while
 /// there are leases.
@@ -213,7 +213,7 @@ impl RenewalsInFlight {
     fn try_start(&mut self, lease: &Lease, now: Moment) -> bool {
         let count = self.counts.entry(lease.inner.id).or_default();
         if *count > 0 {
-            let spacing = retry_pause(lease.inner.state.lock().ttl) / 4;
+            let spacing = renewal_retry_delay(lease.inner.state.lock().ttl) / 4;
             if self.overlapped_at.is_some_and(|at| now.since(at) < spacing) {
                 return false;
             }

@@ -15,10 +15,10 @@ use crate::failpoint::planted;
 use crate::lease::{ClaimHolders, Grant, Lease, MissingNodes};
 use crate::metrics;
 use crate::node::{Reply, Request};
-use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
+use crate::protocol::fencing::{ChosenToken, FencingToken, TokenRange};
 use crate::protocol::limits::{Access, CONNECT_GRACE_PERIOD, LockOptions, TtlProblem};
-use crate::protocol::quorum::{Outcome, value_on_quorum};
-use crate::protocol::resource::{Claim, SHARED, is_from_this_crate};
+use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
+use crate::protocol::resource::{Claim, SHARED_LOCK_PREFIX, is_from_this_crate};
 use crate::queue::{Keys, RetryHints};
 use crate::round::tie::Tie;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
@@ -135,7 +135,7 @@ impl AttemptFailure {
             error,
             retry_hints,
             is_permanent: snapshot.is_permanent_failure(),
-            is_blocked_by_readers: holders().any(|holder| holder == SHARED.as_bytes()),
+            is_blocked_by_readers: holders().any(|holder| holder == SHARED_LOCK_PREFIX.as_bytes()),
         }
     }
 }
@@ -240,7 +240,7 @@ impl Attempt<'_> {
             !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
         // An apparent tie is unclear too, because the missing responses may reveal a holder.
         let is_unclear = || plan.is_non_waiting && (is_mixed_loss || tie(&snapshot).is_some());
-        if snapshot.tally.outcome() == Outcome::Lost && (may_be_permanent || is_unclear()) {
+        if snapshot.tally.outcome() == VoteOutcome::Lost && (may_be_permanent || is_unclear()) {
             // Wait for the remaining nodes before choosing the error, because only all responses
             // show whether a retry can succeed.
             snapshot = nodes
@@ -255,13 +255,13 @@ impl Attempt<'_> {
             self.start = nodes.clock.now();
         }
         let failed = |error| AttemptFailure::new(error, &snapshot, tie(&snapshot));
-        if snapshot.tally.outcome() != Outcome::Won || snapshot.has_duplicate_nodes() {
+        if snapshot.tally.outcome() != VoteOutcome::Won || snapshot.has_duplicate_nodes() {
             if let Some(error) = self.detect_duplicate_cluster(&snapshot) {
                 return Err(AttemptFailure::permanent(error));
             }
             return Err(failed(self.explain_failure(&snapshot)));
         }
-        let Some(settlement) = Settlement::of(snapshot.granted_tokens()) else {
+        let Some(settlement) = ChosenToken::of(snapshot.granted_tokens()) else {
             return Err(failed(self.explain_failure(&snapshot)));
         };
         let top = settlement.token;
@@ -329,7 +329,7 @@ impl Attempt<'_> {
             .saturating_sub(nodes.clock.now().since(self.start));
         let recorded = nodes.wait(&round, WaitUntil::Decided, limit, extra).await;
         match recorded.tally.outcome() {
-            Outcome::Won => Ok(()),
+            VoteOutcome::Won => Ok(()),
             _ => Err(self.unavailable_error(&recorded)),
         }
     }
@@ -349,7 +349,7 @@ impl Attempt<'_> {
         let limit = nodes.limits.round_timeout(ttl);
         let snapshot = nodes.wait(&round, WaitUntil::Decided, limit, ttl).await;
         match snapshot.tally.outcome() {
-            Outcome::Won => Ok(()),
+            VoteOutcome::Won => Ok(()),
             _ => Err(self.unavailable_error(&snapshot)),
         }
     }

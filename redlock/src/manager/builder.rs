@@ -260,21 +260,23 @@ impl Builder {
         if let Some(owner) = format_owner_if_invalid(&owner) {
             return Err(ConfigError::InvalidOwner { owner });
         }
-        let guard_period = limits.quarantine(guard, Duration::ZERO).unwrap_or_default();
+        let guard_period = limits
+            .restart_guard_period(guard, Duration::ZERO)
+            .unwrap_or_default();
         let wait = self.wait.unwrap_or_else(|| {
             Some(MIN_DEFAULT_WAIT.max(guard_period.saturating_add(WAIT_AFTER_RESTART_GUARD)))
         });
         let is_simulated = nodes.iter().any(|node| node.is_simulated());
         let (clock, rng) = match self.seed {
             Some(seed) => (
-                Clock::replayed().wrong_by(self.clock_error),
+                Clock::reproducible().skewed_by(self.clock_error),
                 Rng::seeded(seed),
             ),
             None if is_simulated => (Clock::tokio(), Rng::System),
             None => (Clock::System, Rng::System),
         };
         let peers = Peers::new(limits, guard, clock)
-            .observing(self.is_observer)
+            .with_observer(self.is_observer)
             .with_node_count(nodes.len());
         nodes.iter().for_each(|node| node.join(&peers));
         // Limit leases to the `max_ttl` that this client reports to the nodes. A restarted node is

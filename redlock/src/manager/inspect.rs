@@ -10,7 +10,7 @@ use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::protocol::quorum::{quorum, value_on_quorum};
-use crate::protocol::resource::{Resource, SHARED, holder_id, owner_of};
+use crate::protocol::resource::{Resource, SHARED_LOCK_PREFIX, holder_id, owner_of};
 use crate::round::nodes::Nodes;
 use crate::round::{RoundSnapshot, WaitUntil};
 
@@ -153,7 +153,9 @@ impl NodeState {
             Self::Held {
                 value,
                 remaining: Some(remaining),
-            } if holder_id(value) == SHARED.as_bytes() => parse_reader_owners(value, *remaining),
+            } if holder_id(value) == SHARED_LOCK_PREFIX.as_bytes() => {
+                parse_reader_owners(value, *remaining)
+            }
             _ => Vec::new(),
         }
     }

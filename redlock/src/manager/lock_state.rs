@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::inspect::{Inspection, NodeInspection, NodeState};
 use crate::error::{Cause, NodeError, NodeFailure, join_failures};
 use crate::node::Request;
-use crate::protocol::quorum::{Outcome, quorum};
+use crate::protocol::quorum::{VoteOutcome, quorum};
 use crate::protocol::resource::{holder_id, holder_in_words, owner_of};
 use crate::round::WaitUntil;
 use crate::round::nodes::Nodes;
@@ -60,7 +60,7 @@ impl LockState {
         let snapshot = nodes
             .wait(&round, WaitUntil::Decided, limit, connecting)
             .await;
-        let has_timed_out = snapshot.tally.outcome() == Outcome::Pending;
+        let has_timed_out = snapshot.tally.outcome() == VoteOutcome::Pending;
         match Inspection::from_snapshot(snapshot, nodes).state() {
             Self::Unknown { .. } if !has_timed_out => {
                 let snapshot = nodes

@@ -11,8 +11,8 @@ use super::votes::Votes;
 use crate::background::with_timers;
 use crate::error::{Cause, FailureKind, NodeFailure, format_duration, join_reasons};
 use crate::node::{
-    LEAST_DOWN_AFTER, LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED,
-    WHOLE_CLUSTER, WarningKind,
+    LongCountersReason, MIN_DOWN_AFTER, NodeInfo, NodeStatus, Reply, Request, Role,
+    UNVERIFIED_WARNING, WHOLE_CLUSTER_WARNING, WarningKind,
 };
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::round::WaitUntil;
@@ -218,9 +218,14 @@ impl Redlock {
             }
             TrialResult::Failed(_) | TrialResult::Locked | TrialResult::NotTried => {}
         }
-        problems.extend(findings.status.is_unverified.then(|| UNVERIFIED.to_owned()));
+        problems.extend(
+            findings
+                .status
+                .is_unverified
+                .then(|| UNVERIFIED_WARNING.to_owned()),
+        );
         if findings.status.hides_restarts {
-            problems.push(WHOLE_CLUSTER.to_owned());
+            problems.push(WHOLE_CLUSTER_WARNING.to_owned());
         } else {
             problems.extend(NodeInfo::problems(info, self.max_ttl));
         }
@@ -247,7 +252,7 @@ impl Redlock {
         let mut found = Vec::new();
         for (node, status) in nodes.names().zip(nodes.statuses()) {
             let warnings = status.warnings().iter();
-            let urgent = warnings.filter(|warning| warning.concerns_exclusion());
+            let urgent = warnings.filter(|warning| warning.threatens_exclusion());
             found.extend(urgent.map(|warning| format!("{node}: {}", warning.text)));
         }
         found
@@ -319,7 +324,7 @@ fn even_node_count_warning(nodes: usize) -> Option<String> {
     ))
 }
 
-fn long_counters_note(reason: LongCounters) -> String {
+fn long_counters_note(reason: LongCountersReason) -> String {
     format!(
         "the node keeps long counters, because {reason}. Each name takes up memory for 24 hours, \
          so if you lock many names, set a shorter remember_tokens"
@@ -331,7 +336,7 @@ fn down_after_note(down_after: Duration) -> String {
         "down-after-milliseconds is {}, so a lock can get two holders if a machine is cut off \
          together with its clients; set it to {} or more",
         down_after.as_millis(),
-        LEAST_DOWN_AFTER.as_millis()
+        MIN_DOWN_AFTER.as_millis()
     )
 }
 

@@ -9,11 +9,11 @@ use std::time::Duration;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
-use crate::node::floor::{LongCounters, NodeTime};
-use crate::node::primary::{CONFIRMATION, Primary};
-use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER};
+use crate::node::floor::{LongCountersReason, NodeTime};
+use crate::node::primary::{CONFIRMATION_TTL, Primary};
+use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER_WARNING};
 use crate::protocol::resource::MAX_TTL_KEY;
-use crate::protocol::restart::Quarantine;
+use crate::protocol::restart::RestartGuardState;
 
 const TOOK_OVER_MESSAGE: &str = "a replica took over recently";
 
@@ -21,14 +21,14 @@ const TOOK_OVER_MESSAGE: &str = "a replica took over recently";
 pub(crate) struct Eligibility {
     clock: Clock,
     peers: Option<Peers>,
-    restart_guard: Quarantine,
+    restart_guard: RestartGuardState,
     /// The `max_ttl` of another client, if it has extended the restart guard.
     prolonged_by: Option<Duration>,
     is_replica: bool,
     /// The error for new locks, if the user may not run a command that they need.
     pub(crate) missing_permission: Option<NodeError>,
     /// Why the connection does not use the server's floor, if it does not.
-    pub(crate) without_floor: Option<LongCounters>,
+    pub(crate) without_floor: Option<LongCountersReason>,
     time: Option<NodeTime>,
     /// The latest connection, if Sentinels have named its server.
     following: Option<FollowedPrimary>,
@@ -50,7 +50,7 @@ impl Eligibility {
         Self {
             clock,
             peers: None,
-            restart_guard: Quarantine::default(),
+            restart_guard: RestartGuardState::default(),
             prolonged_by: None,
             is_replica: false,
             missing_permission: None,
@@ -91,13 +91,13 @@ impl Eligibility {
     }
 
     /// Returns why the node keeps long counters, although the manager has no `remember_tokens`.
-    pub(crate) fn long_counters(&self) -> Option<LongCounters> {
+    pub(crate) fn long_counters(&self) -> Option<LongCountersReason> {
         self.mark_or_long_counters()?.err()
     }
 
     /// Returns the time to raise the high-water mark to, or the reason why the node must keep long
     /// counters. Returns `None` if the node has no manager, or the manager sets `remember_tokens`.
-    fn mark_or_long_counters(&self) -> Option<Result<u64, LongCounters>> {
+    fn mark_or_long_counters(&self) -> Option<Result<u64, LongCountersReason>> {
         let peers = self.peers.as_ref()?;
         if peers.limits.remember.is_some() {
             return None;
@@ -105,7 +105,7 @@ impl Eligibility {
         Some(match (self.without_floor, self.time) {
             (Some(reason), _) => Err(reason),
             (None, Some(time)) => time.high_water_mark(peers.clock),
-            (None, None) => Err(LongCounters::ClockUnknown),
+            (None, None) => Err(LongCountersReason::ClockUnknown),
         })
     }
 
@@ -127,7 +127,7 @@ impl Eligibility {
         if has_moved && age.is_some() {
             // The Sentinels report when the server took over, so forget the previous server and
             // judge this one as a newly started client would.
-            (self.restart_guard, self.is_replica) = (Quarantine::default(), false);
+            (self.restart_guard, self.is_replica) = (RestartGuardState::default(), false);
         } else if has_moved {
             self.note_demotion();
         }
@@ -141,11 +141,11 @@ impl Eligibility {
         });
         self.update(name, info);
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
-            self.restart_guard.promoted(age, now);
+            self.restart_guard.record_promotion(age, now);
         }
         let may_lack_keys = is_after_failover && former.is_some();
         if let Some(peers) = self.peers.as_ref().filter(|_| may_lack_keys) {
-            peers.moves().notify_one();
+            peers.failover_signal().notify_one();
         }
     }
 
@@ -158,7 +158,7 @@ impl Eligibility {
         // empty `INFO` in that case.
         let silent = self.following.as_ref().map(|_| NodeInfo::default());
         let (Some(peers), Some(info)) = (&self.peers, info.or(silent.as_ref())) else {
-            (self.restart_guard, self.is_replica) = (Quarantine::default(), false);
+            (self.restart_guard, self.is_replica) = (RestartGuardState::default(), false);
             return;
         };
         let now = self.clock.now();
@@ -167,10 +167,11 @@ impl Eligibility {
             .as_ref()
             .map(|following| &following.primary.status);
         if let Some(agreed_at) = status.and_then(|status| status.borrow().agreed_at)
-            && self.restart_guard.is_on()
+            && self.restart_guard.is_active()
         {
             // Other clients could use the old primary until the majority agreed.
-            self.restart_guard.promoted(now.since(agreed_at), now);
+            self.restart_guard
+                .record_promotion(now.since(agreed_at), now);
         }
         // The restart guard is how long a restarted server may not vote, and it must cover the
         // longest lease of any client. Read its length before `meet` replaces the server's last
@@ -202,7 +203,7 @@ impl Eligibility {
             return Vec::new();
         };
         let mut problems = if is_cluster {
-            vec![WHOLE_CLUSTER.to_owned()]
+            vec![WHOLE_CLUSTER_WARNING.to_owned()]
         } else {
             NodeInfo::problems(info, peers.limits.max_ttl)
         };
@@ -215,7 +216,7 @@ impl Eligibility {
     /// Returns how much of the restart guard is left, or `None` if the node is not under it. Zero
     /// means that the node only needs one more `INFO` before it can vote.
     pub(crate) fn restart_guard_remaining(&self) -> Option<Duration> {
-        let now = self.restart_guard.is_on().then(|| self.clock.now())?;
+        let now = self.restart_guard.is_active().then(|| self.clock.now())?;
         self.restart_guard.remaining(now)
     }
 
@@ -262,14 +263,14 @@ impl Eligibility {
     /// one would then keep a lease alive whose key has expired on the former one.
     fn old_primary_may_grant(&self) -> bool {
         let following = self.following.as_ref();
-        let Some(following) =
-            following.filter(|following| following.is_after_failover && self.restart_guard.is_on())
+        let Some(following) = following
+            .filter(|following| following.is_after_failover && self.restart_guard.is_active())
         else {
             return false;
         };
         let status = following.primary.status.borrow();
         let since = status.agreed_at.unwrap_or(following.since);
-        status.is_disputed || self.clock.now() < since.after(CONFIRMATION)
+        status.is_disputed || self.clock.now() < since.after(CONFIRMATION_TTL)
     }
 
     /// Returns an error if the node is not an independent primary: it is a replica, is cut off from
@@ -400,7 +401,7 @@ mod tests {
                 "{case}"
             );
             assert_eq!(
-                peers.moves().notified().now_or_never().is_some(),
+                peers.failover_signal().notified().now_or_never().is_some(),
                 checks,
                 "{case}"
             );

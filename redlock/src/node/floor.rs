@@ -19,7 +19,7 @@ const MARK_STEP_MICROS: u64 = 5_000;
 
 /// Why a node keeps long counters even though the client uses the default settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LongCounters {
+pub(crate) enum LongCountersReason {
     /// The server rejects a call with the keys of the floor, because they are in two slots.
     Slots,
     /// The server rejects those keys for another reason, usually an ACL.
@@ -28,7 +28,7 @@ pub(crate) enum LongCounters {
     ClockAhead,
 }
 
-impl fmt::Display for LongCounters {
+impl fmt::Display for LongCountersReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Slots => f.write_str("the server divides its keys into hash slots"),
@@ -68,13 +68,13 @@ impl NodeTime {
     ///
     /// The node's time is extrapolated with the clock that measures leases, so a jump in the
     /// client's wall clock is noticed immediately.
-    pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCounters> {
+    pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCountersReason> {
         let latest = Duration::from_micros(self.unix_micros)
             + clock.now().since(self.read_at)
             + MAX_CLOCK_LEAD;
         let time = clock.unix_micros();
         if Duration::from_micros(time) > latest && !planted("clock-ahead-raises-mark") {
-            return Err(LongCounters::ClockAhead);
+            return Err(LongCountersReason::ClockAhead);
         }
         Ok(time.next_multiple_of(MARK_STEP_MICROS))
     }
@@ -86,19 +86,22 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_client_clock_is_trusted_unless_over_five_seconds_ahead_of_the_node() {
-        let clock = Clock::replayed();
+        let clock = Clock::reproducible();
         let node = NodeTime::new(clock.unix_micros(), clock);
         tokio::time::advance(Duration::from_secs(60)).await;
         for seconds in [-3_600, 0, 5] {
-            let client = clock.wrong_by(seconds);
+            let client = clock.skewed_by(seconds);
             assert_eq!(node.high_water_mark(client), Ok(client.unix_micros()));
         }
         assert_eq!(
-            node.high_water_mark(clock.wrong_by(6)),
-            Err(LongCounters::ClockAhead)
+            node.high_water_mark(clock.skewed_by(6)),
+            Err(LongCountersReason::ClockAhead)
         );
         let behind = NodeTime::new(clock.unix_micros() - 5_000_001, clock);
-        assert_eq!(behind.high_water_mark(clock), Err(LongCounters::ClockAhead));
+        assert_eq!(
+            behind.high_water_mark(clock),
+            Err(LongCountersReason::ClockAhead)
+        );
 
         let rounded_up = clock.unix_micros() + 5_000;
         tokio::time::advance(Duration::from_millis(1)).await;

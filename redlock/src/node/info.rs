@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use crate::protocol::restart::Start;
+use crate::protocol::restart::StartReport;
 
 /// The largest clock difference that is not reported as a problem. The restart guard is extended by
 /// twice the difference.
@@ -10,11 +10,11 @@ const MAX_CLOCK_DIFFERENCE_MS: u64 = 1_000;
 const MEMORY_WARNING_PERCENT: u64 = 80;
 
 /// The warning for a node whose URL ends in `#insecure`.
-pub(crate) const UNVERIFIED: &str = "the node's certificate is not checked (#insecure), so any \
+pub(crate) const UNVERIFIED_WARNING: &str = "the node's certificate is not checked (#insecure), so any \
     server on the network path can impersonate the node";
 
 /// The warning for a node that is a whole cluster.
-pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO, so \
+pub(crate) const WHOLE_CLUSTER_WARNING: &str = "the shards of a cluster are not asked for INFO, so \
     restarts cannot be detected; make sure that maxmemory-policy is noeviction on every shard";
 
 /// What a server reports about itself. A field is `None` if the server does not report it, which
@@ -65,10 +65,10 @@ pub enum Role {
 
 impl NodeInfo {
     /// Returns what the server reports about when it started.
-    pub(crate) fn start_report(&self) -> Start {
+    pub(crate) fn start_report(&self) -> StartReport {
         let clock_difference =
             Duration::from_millis(self.clock_ahead_ms.unwrap_or_default().unsigned_abs());
-        Start {
+        StartReport {
             run_id: self.run_id.clone(),
             uptime: self.uptime_seconds,
             clock_difference,

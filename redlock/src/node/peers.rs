@@ -62,7 +62,7 @@ impl Peers {
     }
 
     /// Sets whether the manager is an observer, which takes no locks.
-    pub(crate) fn observing(self, is_observer: bool) -> Self {
+    pub(crate) fn with_observer(self, is_observer: bool) -> Self {
         Self {
             is_observer,
             ..self
@@ -92,17 +92,20 @@ impl Peers {
     /// any node has reported. Returns `None` if the restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
         let reported = self.longer_max_ttl().unwrap_or_default();
-        self.limits.quarantine(self.guard, reported)
+        self.limits.restart_guard_period(self.guard, reported)
     }
 
     /// Whether the restart guard is off, or shorter than its default.
     #[cfg(feature = "sentinel")]
     pub(super) fn has_short_restart_guard(&self) -> bool {
-        self.quarantine() < self.limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO)
+        self.quarantine()
+            < self
+                .limits
+                .restart_guard_period(RestartGuard::MaxTtl, Duration::ZERO)
     }
 
     /// Returns the signal that tells the leases that a node has moved to another primary.
-    pub(crate) fn moves(&self) -> Arc<Notify> {
+    pub(crate) fn failover_signal(&self) -> Arc<Notify> {
         Arc::clone(&self.moves)
     }
 

@@ -11,11 +11,11 @@ use crate::error::{Cause, FailureKind, NodeError};
 
 /// How long a confirmation is valid, counted from when its query was sent. The restart guard has
 /// this much time to spare.
-pub(crate) const CONFIRMATION: Duration = Duration::from_secs(1);
+pub(crate) const CONFIRMATION_TTL: Duration = Duration::from_secs(1);
 
 /// The lowest safe `down-after-milliseconds`. Once a primary is cut off, its responses stop
 /// counting within this time, so the Sentinels must not replace it any sooner.
-pub(crate) const LEAST_DOWN_AFTER: Duration = Duration::from_secs(4);
+pub(crate) const MIN_DOWN_AFTER: Duration = Duration::from_secs(4);
 
 /// Returns the message that explains why the primary at `address` is not granting or renewing
 /// locks.
@@ -35,7 +35,7 @@ pub(crate) struct Primary {
     /// How long the Sentinels had been naming the server when the client connected. `None` if they
     /// do not report that.
     pub(crate) age: Option<Duration>,
-    /// The Sentinels' `down-after-milliseconds`, if it is less than [`LEAST_DOWN_AFTER`].
+    /// The Sentinels' `down-after-milliseconds`, if it is less than [`MIN_DOWN_AFTER`].
     pub(crate) short_down_after: Option<Duration>,
     pub(crate) status: watch::Receiver<PrimaryStatus>,
 }

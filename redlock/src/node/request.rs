@@ -159,7 +159,7 @@ impl Request {
 
     /// Returns the request that checks whether the keys still hold `claim`, without extending them.
     /// The node sees it as an extension by zero.
-    pub(crate) fn check(claim: &Arc<Claim>, token: FencingToken) -> Self {
+    pub(crate) fn check_held(claim: &Arc<Claim>, token: FencingToken) -> Self {
         Self::Extend {
             claim: Arc::clone(claim),
             ttl: Duration::ZERO,

@@ -23,13 +23,13 @@ pub(crate) trait Recipient: Send + Sync {
 
     /// Whether the request still needs to be sent to node number `node`, if it has not left this
     /// process yet.
-    fn needs(&self, _node: usize) -> bool {
+    fn needs_request(&self, _node: usize) -> bool {
         true
     }
 }
 
 impl Responder {
-    pub(crate) fn to(recipient: Arc<dyn Recipient>, node: usize) -> Self {
+    pub(crate) fn for_recipient(recipient: Arc<dyn Recipient>, node: usize) -> Self {
         Self {
             recipient: Some(recipient),
             node,
@@ -49,13 +49,13 @@ impl Responder {
             }
         }
 
-        Self::to(Arc::new(Callback(Some(deliver).into())), 0)
+        Self::for_recipient(Arc::new(Callback(Some(deliver).into())), 0)
     }
 
     pub(crate) fn is_needed(&self) -> bool {
         self.recipient
             .as_ref()
-            .is_none_or(|recipient| recipient.needs(self.node))
+            .is_none_or(|recipient| recipient.needs_request(self.node))
     }
 
     /// Delivers the response.

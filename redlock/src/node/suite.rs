@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use crate::error::{Cause, NodeError};
 use crate::node::{KeyState, Node, Reply, Request, Responder, Role};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::resource::{Claim, owner_value};
+use crate::protocol::resource::{Claim, new_lock_value};
 
 const TTL: Duration = Duration::from_secs(30);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -94,14 +94,14 @@ struct Suite {
 }
 
 fn fresh_keys(names: &[&str]) -> Arc<[String]> {
-    let fresh = owner_value("suite", rand::random());
+    let fresh = new_lock_value("suite", rand::random());
     names.iter().map(|name| format!("{fresh}:{name}")).collect()
 }
 
 fn claim(keys: &Arc<[String]>) -> Arc<Claim> {
     Arc::new(Claim::new(
         Arc::clone(keys),
-        owner_value("suite", rand::random()),
+        new_lock_value("suite", rand::random()),
     ))
 }
 

@@ -109,7 +109,7 @@ pub struct InvalidToken {
 /// Returns the token that a node grants when its counter is at `counter`. This is the highest of
 /// `span` consecutive tokens that are all larger than any granted before, and it is at least
 /// `proposal`. Returns `None` if the tokens have run out.
-pub fn granted(
+pub fn granted_token(
     counter: Option<FencingToken>,
     proposal: FencingToken,
     span: u32,
@@ -121,20 +121,20 @@ pub fn granted(
 }
 
 /// Returns the value of a node's counter after `token` was written back.
-pub fn raised(counter: Option<FencingToken>, token: FencingToken) -> FencingToken {
+pub fn raised_counter(counter: Option<FencingToken>, token: FencingToken) -> FencingToken {
     counter.map_or(token, |counter| counter.max(token))
 }
 
 /// A lock's token, as determined from the responses of the quorum that granted the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Settlement {
+pub struct ChosenToken {
     /// The largest token that was granted.
     pub token: FencingToken,
     /// How many nodes granted exactly this token, and so have recorded it.
     pub recorded: usize,
 }
 
-impl Settlement {
+impl ChosenToken {
     /// Chooses the largest of the granted tokens. `None` if there is none.
     pub fn of(granted: impl Iterator<Item = FencingToken> + Clone) -> Option<Self> {
         let token = granted.clone().max()?;
@@ -215,12 +215,12 @@ pub(crate) fn counter_key(key: &str) -> String {
 }
 
 /// The prefix of every counter's key.
-pub(crate) const COUNTERS: &str = "redlock:fence:";
+pub(crate) const COUNTER_KEY_PREFIX: &str = "redlock:fence:";
 
 /// Returns the lock keys that use this `counter`. There can be two, because `a` and `{a}` share a
 /// counter.
 pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
-    let tagged = counter.strip_prefix(COUNTERS);
+    let tagged = counter.strip_prefix(COUNTER_KEY_PREFIX);
     let plain = tagged.and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
     let tagged = tagged.filter(|key| has_hash_tag(key));
     tagged
@@ -296,18 +296,18 @@ mod tests {
 
     #[test]
     fn a_granted_token_is_above_the_counter_and_at_least_the_proposed_token() {
-        assert_eq!(granted(None, token(7), 1), Some(token(7)));
-        assert_eq!(granted(Some(token(3)), token(7), 1), Some(token(7)));
-        assert_eq!(granted(Some(token(7)), token(7), 1), Some(token(8)));
-        assert_eq!(granted(Some(token(9)), token(7), 1), Some(token(10)));
-        assert_eq!(granted(Some(token(MAX_TOKEN)), token(7), 1), None);
+        assert_eq!(granted_token(None, token(7), 1), Some(token(7)));
+        assert_eq!(granted_token(Some(token(3)), token(7), 1), Some(token(7)));
+        assert_eq!(granted_token(Some(token(7)), token(7), 1), Some(token(8)));
+        assert_eq!(granted_token(Some(token(9)), token(7), 1), Some(token(10)));
+        assert_eq!(granted_token(Some(token(MAX_TOKEN)), token(7), 1), None);
     }
 
     #[test]
     fn every_token_of_a_granted_range_is_above_the_fencing_counter() {
-        assert_eq!(granted(Some(token(3)), token(7), 4), Some(token(7)));
-        assert_eq!(granted(Some(token(4)), token(7), 4), Some(token(8)));
-        assert_eq!(granted(Some(token(MAX_TOKEN - 3)), token(7), 4), None);
+        assert_eq!(granted_token(Some(token(3)), token(7), 4), Some(token(7)));
+        assert_eq!(granted_token(Some(token(4)), token(7), 4), Some(token(8)));
+        assert_eq!(granted_token(Some(token(MAX_TOKEN - 3)), token(7), 4), None);
     }
 
     #[test]
@@ -318,11 +318,11 @@ mod tests {
 
     #[test]
     fn a_fencing_token_is_written_back_only_if_no_quorum_has_granted_it() {
-        let settle = |numbers: &[u64]| Settlement::of(numbers.iter().map(|n| token(*n))).unwrap();
+        let settle = |numbers: &[u64]| ChosenToken::of(numbers.iter().map(|n| token(*n))).unwrap();
         assert!(!settle(&[5, 5, 5]).needs_write_back(3));
         assert!(settle(&[5, 5, 6]).needs_write_back(3));
         assert_eq!(settle(&[5, 5, 6]).token, token(6));
         assert!(!settle(&[5, 6, 6, 6]).needs_write_back(3));
-        assert_eq!(Settlement::of(std::iter::empty()), None);
+        assert_eq!(ChosenToken::of(std::iter::empty()), None);
     }
 }

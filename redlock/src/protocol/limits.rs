@@ -31,13 +31,13 @@ pub(crate) const LONG_TTL_ADVICE: &str = "a lock is renewed while its guard live
 
 /// Returns how long a node remembers the `max_ttl` that a client has reported. Clients report
 /// theirs again every five seconds.
-pub(crate) fn told_for(max_ttl: Duration) -> Duration {
+pub(crate) fn reported_max_ttl_lifetime(max_ttl: Duration) -> Duration {
     (2 * max_ttl).max(20 * SECOND)
 }
 
 /// Converts `ttl` to whole milliseconds, rounding up so that a lease is never shorter than
 /// requested.
-pub(crate) fn millis(ttl: Duration) -> u64 {
+pub(crate) fn millis_rounded_up(ttl: Duration) -> u64 {
     u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
@@ -188,7 +188,7 @@ impl Limits {
 
     /// Returns how long a restarted node is kept from voting. `others_max_ttl` is the longest
     /// `max_ttl` that other clients have reported.
-    pub(crate) fn quarantine(
+    pub(crate) fn restart_guard_period(
         &self,
         guard: RestartGuard,
         others_max_ttl: Duration,
@@ -278,20 +278,23 @@ mod tests {
 
     #[test]
     fn nodes_get_a_ttl_that_is_rounded_up() {
-        assert_eq!([SECOND, SECOND + NANOSECOND].map(millis), [1_000, 1_001]);
+        assert_eq!(
+            [SECOND, SECOND + NANOSECOND].map(millis_rounded_up),
+            [1_000, 1_001]
+        );
     }
 
     #[test]
     fn nodes_keep_a_max_ttl_for_twice_its_length_and_at_least_twenty_seconds() {
-        assert_eq!(told_for(SECOND), 20 * SECOND);
-        assert_eq!(told_for(60 * SECOND), 120 * SECOND);
+        assert_eq!(reported_max_ttl_lifetime(SECOND), 20 * SECOND);
+        assert_eq!(reported_max_ttl_lifetime(60 * SECOND), 120 * SECOND);
     }
 
     #[test]
     fn the_restart_guard_gives_other_clients_a_second_to_report_their_max_ttl() {
         let mut limits = limits(0.0);
         limits.max_ttl = SECOND / 10;
-        let guard = limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO);
+        let guard = limits.restart_guard_period(RestartGuard::MaxTtl, Duration::ZERO);
         assert_eq!(guard, Some(2 * SECOND + MIN_DRIFT));
     }
 

@@ -21,7 +21,7 @@ pub(crate) fn value_on_quorum<'a>(
 
 /// Where a round stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum VoteOutcome {
     /// A quorum is possible, but not reached yet.
     Pending,
     /// A quorum said yes.
@@ -72,15 +72,15 @@ impl Tally {
 
     /// Returns `Won` as soon as yes ≥ quorum, and `Lost` as soon as yes + missing < quorum. A round
     /// therefore always ends, even if half of an even number of nodes are down.
-    pub const fn outcome(&self) -> Outcome {
+    pub const fn outcome(&self) -> VoteOutcome {
         let quorum = quorum(self.nodes);
         let missing = self.nodes - self.responded();
         if self.yes >= quorum {
-            Outcome::Won
+            VoteOutcome::Won
         } else if self.yes + missing < quorum {
-            Outcome::Lost
+            VoteOutcome::Lost
         } else {
-            Outcome::Pending
+            VoteOutcome::Pending
         }
     }
 
@@ -132,15 +132,15 @@ mod tests {
 
     #[test]
     fn a_quorum_vote_is_lost_once_half_of_an_even_number_of_nodes_fail() {
-        assert_eq!(tally(4, 2, 0, 2).outcome(), Outcome::Lost);
-        assert_eq!(tally(4, 2, 0, 1).outcome(), Outcome::Pending);
+        assert_eq!(tally(4, 2, 0, 2).outcome(), VoteOutcome::Lost);
+        assert_eq!(tally(4, 2, 0, 1).outcome(), VoteOutcome::Pending);
     }
 
     #[test]
     fn a_quorum_vote_is_lost_as_soon_as_a_majority_is_impossible() {
-        assert_eq!(tally(5, 0, 0, 3).outcome(), Outcome::Lost);
-        assert_eq!(tally(5, 2, 1, 2).outcome(), Outcome::Lost);
-        assert_eq!(tally(5, 2, 0, 2).outcome(), Outcome::Pending);
+        assert_eq!(tally(5, 0, 0, 3).outcome(), VoteOutcome::Lost);
+        assert_eq!(tally(5, 2, 1, 2).outcome(), VoteOutcome::Lost);
+        assert_eq!(tally(5, 2, 0, 2).outcome(), VoteOutcome::Pending);
     }
 
     #[test]
@@ -159,7 +159,7 @@ mod tests {
     fn check(tally: Tally) {
         let outcome = tally.outcome();
         if tally.responded() == tally.nodes {
-            assert_ne!(outcome, Outcome::Pending, "{tally:?}");
+            assert_ne!(outcome, VoteOutcome::Pending, "{tally:?}");
             return;
         }
         let steps: [fn(&mut Tally); 3] = [Tally::yes, Tally::no, Tally::failed];
@@ -167,7 +167,7 @@ mod tests {
             let mut next = tally;
             step(&mut next);
             assert!(
-                outcome == Outcome::Pending || next.outcome() == outcome,
+                outcome == VoteOutcome::Pending || next.outcome() == outcome,
                 "{tally:?} {next:?}"
             );
         }

@@ -30,6 +30,6 @@ impl RenewalPace {
 }
 
 /// Returns how long to wait before retrying a renewal that has not succeeded yet.
-pub(crate) fn retry_pause(ttl: Duration) -> Duration {
+pub(crate) fn renewal_retry_delay(ttl: Duration) -> Duration {
     (ttl / 16).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY)
 }

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
 use smallvec::{SmallVec, smallvec};
 
-use crate::protocol::fencing::{COUNTERS, companion_key, counter_key};
+use crate::protocol::fencing::{COUNTER_KEY_PREFIX, companion_key, counter_key};
 use crate::protocol::limits::DEFAULT_REMEMBER_TOKENS;
 
 pub(crate) const MAX_NAME_BYTES: usize = 1024;
@@ -23,18 +23,18 @@ pub(crate) const MAX_KEYS_PER_RESOURCE: usize = 1024;
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 /// The prefixes of the crate's other internal keys: fencing counters, and the marks of writers that
 /// wait for a shared lock.
-const RESERVED_KEY_PREFIXES: [&str; 2] = [COUNTERS, "redlock:wanted:"];
+const RESERVED_KEY_PREFIXES: [&str; 2] = [COUNTER_KEY_PREFIX, "redlock:wanted:"];
 /// The start of a shared lock's value, which is followed by the list of readers.
-pub(crate) const SHARED: &str = "redlock:shared";
+pub(crate) const SHARED_LOCK_PREFIX: &str = "redlock:shared";
 /// The maximum number of reader claims on one lock key.
 ///
 /// NOTE: `lock.lua` has its own copy of this value and of the next one.
-pub(crate) const MOST_READERS: usize = 256;
+pub(crate) const MAX_READERS: usize = 256;
 /// The holder that a node reports when it rejects a reader because the key already lists
-/// [`MOST_READERS`] readers.
-pub(crate) const FULL: &str = "redlock:shared:full";
-/// Prepended to a writer's value if it starts with [`SHARED`]. No owner label can contain this
-/// character.
+/// [`MAX_READERS`] readers.
+pub(crate) const READERS_FULL_MARKER: &str = "redlock:shared:full";
+/// Prepended to a writer's value if it starts with [`SHARED_LOCK_PREFIX`]. No owner label can
+/// contain this character.
 const SHARED_PREFIX_ESCAPE: &str = "\t";
 
 /// Returns an error message if `key` is one of the crate's internal keys, which a lock would
@@ -238,7 +238,7 @@ impl Claim {
     pub fn new(keys: Arc<[String]>, value: impl Into<Box<str>>) -> Self {
         let counters = keys.iter().map(|key| counter_key(key)).collect();
         let mut value = value.into();
-        if value.starts_with(SHARED) {
+        if value.starts_with(SHARED_LOCK_PREFIX) {
             value = [SHARED_PREFIX_ESCAPE, &value].concat().into();
         }
         Self {
@@ -309,8 +309,8 @@ pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
 /// Returns the part of a lock's `value` that identifies its holder. For a shared lock, this is the
 /// same whoever the readers are.
 pub(crate) fn holder_id(value: &[u8]) -> &[u8] {
-    match value.strip_prefix(SHARED.as_bytes()) {
-        Some([b'\n', ..]) => SHARED.as_bytes(),
+    match value.strip_prefix(SHARED_LOCK_PREFIX.as_bytes()) {
+        Some([b'\n', ..]) => SHARED_LOCK_PREFIX.as_bytes(),
         _ => value,
     }
 }
@@ -320,7 +320,7 @@ const RANDOM_PART_LEN: usize = 27;
 
 /// Builds the value for one attempt: the readable owner, a colon, and 20 random bytes in base64.
 /// With a short owner, this fits in the 44 bytes that Redis stores in a single allocation.
-pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
+pub(crate) fn new_lock_value(owner: &str, random: [u8; 20]) -> String {
     let mut value = vec![b':'; owner.len() + 1 + RANDOM_PART_LEN];
     value[..owner.len()].copy_from_slice(owner.as_bytes());
     let encoded = URL_SAFE_NO_PAD.encode_slice(random, &mut value[owner.len() + 1..]);
@@ -373,10 +373,14 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
 /// Returns the `owner` of a lock as a message should show it, replacing the marker of a shared lock
 /// with "readers".
 pub fn holder_in_words(owner: &str) -> &str {
-    if owner == SHARED { "readers" } else { owner }
+    if owner == SHARED_LOCK_PREFIX {
+        "readers"
+    } else {
+        owner
+    }
 }
 
-/// Whether a lock's `value` has the form of [`owner_value`].
+/// Whether a lock's `value` has the form of [`new_lock_value`].
 pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
     owner_part(value).is_some()
 }
@@ -474,30 +478,30 @@ mod tests {
 
     #[test]
     fn a_lock_value_is_printable_and_starts_with_its_owner() {
-        let value = owner_value("host:7", [0xff; 20]);
+        let value = new_lock_value("host:7", [0xff; 20]);
         assert_eq!(value, format!("host:7:{}8", "_".repeat(26)));
-        assert!(owner_value("ip-10-0-0-1:1234", [0; 20]).len() <= 44);
+        assert!(new_lock_value("ip-10-0-0-1:1234", [0; 20]).len() <= 44);
         assert_eq!(format_owner_if_invalid(&"x".repeat(128)), None);
     }
 
     #[test]
     fn the_owner_is_parsed_from_a_lock_value_and_a_foreign_value_is_shown_as_is() {
         let owner = |value: &str| owner_of(value.as_bytes());
-        assert_eq!(owner(&owner_value("host:7", [0xff; 20])), "host:7");
+        assert_eq!(owner(&new_lock_value("host:7", [0xff; 20])), "host:7");
         assert_eq!(
-            owner(&owner_value("10.0.0.7:8080", [0; 20])),
+            owner(&new_lock_value("10.0.0.7:8080", [0; 20])),
             "10.0.0.7:8080"
         );
         for foreign in [
             "",
             "x",
             "c0ffee00c0ffee00c0ffee00c0ffee00c0ffee00",
-            &owner_value("", [1; 20]),
+            &new_lock_value("", [1; 20]),
             "job:started at 2024-01-01 12.00",
         ] {
             assert_eq!(owner(foreign), foreign);
         }
-        assert_eq!(owner(&owner_value("a\nb", [0; 20])), "a\\nb");
+        assert_eq!(owner(&new_lock_value("a\nb", [0; 20])), "a\\nb");
         assert_eq!(owner_of(&[0xff, b'"']), "\\xff\\\"");
         assert!(owner_of(&[0; 1 << 20]).len() < 100);
         let binary = owner_of(&[0xac; 20]);

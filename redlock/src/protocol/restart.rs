@@ -30,7 +30,7 @@ pub enum RestartGuard {
 
 /// What a server reports about when it started. Some Redis-compatible services omit part of this.
 #[derive(Clone, Debug)]
-pub(crate) struct Start {
+pub(crate) struct StartReport {
     /// An id that changes at every start.
     pub(crate) run_id: Option<String>,
     /// Whole seconds since the start, by the server's wall clock. Negative if that clock was set
@@ -40,7 +40,7 @@ pub(crate) struct Start {
     pub(crate) clock_difference: Duration,
 }
 
-impl Start {
+impl StartReport {
     /// Returns a lower bound on the server's uptime. If the server reports no uptime, a restart
     /// cannot be detected, so it is treated as having always been up.
     fn min_uptime(&self) -> Duration {
@@ -77,14 +77,14 @@ impl Start {
 
 /// Tracks the restart guard of the server that was last seen on a node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Quarantine {
+pub(crate) struct RestartGuardState {
     server: Option<ObservedServer>,
 }
 
 #[derive(Clone, Debug)]
 struct ObservedServer {
     /// The last report, and when it came.
-    start: Start,
+    start: StartReport,
     reported_at: Moment,
     /// When the client first saw the server, and how long it had been up at that point.
     first_seen_at: Moment,
@@ -103,7 +103,7 @@ impl ObservedServer {
     }
 }
 
-impl Quarantine {
+impl RestartGuardState {
     /// Updates the state with a server's report at `now`. `was_promoted` says that it was a replica
     /// until now.
     ///
@@ -115,7 +115,7 @@ impl Quarantine {
     /// any later server has replaced that one.
     pub(crate) fn observe(
         &mut self,
-        start: Start,
+        start: StartReport,
         was_promoted: bool,
         length: Duration,
         now: Moment,
@@ -158,7 +158,7 @@ impl Quarantine {
     /// Records that the server became the primary only `age` ago. The restart guard then lasts at
     /// least as long as if the server had started at that time, even if an earlier restart guard
     /// has already ended.
-    pub(crate) fn promoted(&mut self, age: Duration, now: Moment) {
+    pub(crate) fn record_promotion(&mut self, age: Duration, now: Moment) {
         let Some(server) = &mut self.server else {
             return;
         };
@@ -179,14 +179,14 @@ impl Quarantine {
 
     /// Whether the restart guard is keeping the node from voting. This needs no clock, because only
     /// a report from the server can end the restart guard.
-    pub(crate) fn is_on(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.server.as_ref().is_some_and(|server| !server.has_ended)
     }
 
     /// Returns how much longer the node is kept from voting, or `None` if it votes. Zero means that
     /// the time is up and only the final report is missing.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
-        let server = self.server.as_ref().filter(|_| self.is_on())?;
+        let server = self.server.as_ref().filter(|_| self.is_active())?;
         Some(server.guard_ends_at().since(now))
     }
 }
@@ -202,8 +202,8 @@ mod tests {
         Duration::from_secs(count)
     }
 
-    fn up(run_id: &str, seconds: i64) -> Start {
-        Start {
+    fn up(run_id: &str, seconds: i64) -> StartReport {
+        StartReport {
             run_id: Some(run_id.to_owned()),
             uptime: Some(seconds),
             clock_difference: Duration::ZERO,
@@ -211,7 +211,7 @@ mod tests {
     }
 
     /// The seconds left after a report. `None` if the node votes.
-    fn left(quarantine: &mut Quarantine, start: Start, now: Moment) -> Option<u64> {
+    fn left(quarantine: &mut RestartGuardState, start: StartReport, now: Moment) -> Option<u64> {
         quarantine.observe(start, false, LENGTH, now);
         quarantine.remaining(now).map(|left| left.as_secs())
     }
@@ -219,15 +219,24 @@ mod tests {
     #[test]
     fn a_recently_started_server_is_quarantined_for_the_period_minus_its_uptime() {
         let now = Clock::System.now();
-        assert_eq!(left(&mut Quarantine::default(), up("a", 0), now), Some(11));
-        assert_eq!(left(&mut Quarantine::default(), up("a", 4), now), Some(7));
-        assert_eq!(left(&mut Quarantine::default(), up("a", 3600), now), None);
+        assert_eq!(
+            left(&mut RestartGuardState::default(), up("a", 0), now),
+            Some(11)
+        );
+        assert_eq!(
+            left(&mut RestartGuardState::default(), up("a", 4), now),
+            Some(7)
+        );
+        assert_eq!(
+            left(&mut RestartGuardState::default(), up("a", 3600), now),
+            None
+        );
     }
 
     #[test]
     fn reconnecting_to_the_same_server_does_not_restart_its_quarantine() {
         let now = Clock::System.now();
-        let mut quarantine = Quarantine::default();
+        let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
         assert_eq!(
             left(&mut quarantine, up("a", 8), now.after(second(8))),
@@ -238,7 +247,7 @@ mod tests {
     #[test]
     fn a_server_with_a_new_run_id_gets_the_full_quarantine_whatever_its_uptime() {
         let now = Clock::System.now();
-        let mut quarantine = Quarantine::default();
+        let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
         assert_eq!(left(&mut quarantine, up("b", 7200), now), Some(11));
         assert_eq!(
@@ -260,21 +269,21 @@ mod tests {
     #[test]
     fn a_recently_promoted_replica_is_quarantined_like_a_restarted_server() {
         let now = Clock::System.now();
-        let mut quarantine = Quarantine::default();
+        let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
-        quarantine.promoted(LENGTH, now);
+        quarantine.record_promotion(LENGTH, now);
         assert_eq!(quarantine.remaining(now), None);
-        quarantine.promoted(second(4), now);
+        quarantine.record_promotion(second(4), now);
         assert_eq!(left(&mut quarantine, up("a", 3600), now), Some(7));
         assert!(quarantine.is_after_promotion());
-        quarantine.promoted(second(9), now);
+        quarantine.record_promotion(second(9), now);
         assert_eq!(quarantine.remaining(now), Some(second(7)));
     }
 
     #[test]
     fn a_later_info_response_never_shortens_a_restart_quarantine() {
         let now = Clock::System.now();
-        let mut quarantine = Quarantine::default();
+        let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
         assert_eq!(
             left(&mut quarantine, up("a", 3600), now),
@@ -292,7 +301,7 @@ mod tests {
     #[test]
     fn a_restart_quarantine_ends_only_after_a_final_check_for_a_longer_max_ttl() {
         let (now, end) = (Clock::System.now(), Clock::System.now().after(LENGTH));
-        let mut quarantine = Quarantine::default();
+        let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
         assert_eq!(quarantine.remaining(end), Some(Duration::ZERO));
         let mut longer = quarantine.clone();
@@ -310,19 +319,25 @@ mod tests {
     #[test]
     fn clock_skew_extends_the_restart_quarantine_by_twice_the_skew() {
         let now = Clock::System.now();
-        let off = |seconds| Start {
+        let off = |seconds| StartReport {
             clock_difference: second(2),
             ..up("a", seconds)
         };
         assert_eq!(
-            left(&mut Quarantine::default(), off(3600), now),
+            left(&mut RestartGuardState::default(), off(3600), now),
             None,
             "up for an hour, clocks 2 s apart"
         );
-        assert_eq!(left(&mut Quarantine::default(), off(10), now), Some(5));
-        assert_eq!(left(&mut Quarantine::default(), off(3), now), Some(11));
         assert_eq!(
-            left(&mut Quarantine::default(), up("a", -3600), now),
+            left(&mut RestartGuardState::default(), off(10), now),
+            Some(5)
+        );
+        assert_eq!(
+            left(&mut RestartGuardState::default(), off(3), now),
+            Some(11)
+        );
+        assert_eq!(
+            left(&mut RestartGuardState::default(), up("a", -3600), now),
             Some(11)
         );
     }
@@ -330,11 +345,11 @@ mod tests {
     #[test]
     fn the_restart_of_a_server_without_a_run_id_is_detected_by_its_uptime() {
         let now = Clock::System.now();
-        let up = |seconds| Start {
+        let up = |seconds| StartReport {
             run_id: None,
             ..up("", seconds)
         };
-        let mut quarantine = Quarantine::default();
+        let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up(3600), now), None);
         assert_eq!(
             left(&mut quarantine, up(3604), now.after(second(5))),
@@ -352,16 +367,19 @@ mod tests {
     #[test]
     fn a_node_that_reports_no_uptime_is_not_quarantined() {
         let now = Clock::System.now();
-        let silent = Start {
+        let silent = StartReport {
             run_id: None,
             uptime: None,
             clock_difference: Duration::ZERO,
         };
-        assert_eq!(left(&mut Quarantine::default(), silent.clone(), now), None);
+        assert_eq!(
+            left(&mut RestartGuardState::default(), silent.clone(), now),
+            None
+        );
         assert_eq!(
             left(
-                &mut Quarantine::default(),
-                Start {
+                &mut RestartGuardState::default(),
+                StartReport {
                     run_id: Some("a".to_owned()),
                     ..silent
                 },

@@ -126,7 +126,9 @@ impl Nodes {
             condition: Some(Box::new(condition)),
             ..Round::new(self.nodes.len(), None)
         });
-        self.send(&round, |node| round.needs(node).then(|| request.clone()));
+        self.send(&round, |node| {
+            round.needs_request(node).then(|| request.clone())
+        });
         round
     }
 
@@ -143,7 +145,7 @@ impl Nodes {
 
     fn send(&self, round: &Arc<Round>, mut request_for: impl FnMut(usize) -> Option<Request>) {
         for (number, node) in self.nodes.iter().enumerate() {
-            let responder = Responder::to(Arc::<Round>::clone(round), number);
+            let responder = Responder::for_recipient(Arc::<Round>::clone(round), number);
             match request_for(number) {
                 Some(request) => node.send(request, responder),
                 None => responder.send(Err(NodeError::unsent(

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::RoundSnapshot;
 use super::nodes::Nodes;
 use crate::node::{Reply, Response};
-use crate::protocol::quorum::{Outcome, value_on_quorum};
-use crate::protocol::resource::{Claim, SHARED, holder_id};
+use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
+use crate::protocol::resource::{Claim, SHARED_LOCK_PREFIX, holder_id};
 use crate::rng::Rng;
 
 /// How many times a request that does not wait retries after a tie.
@@ -55,10 +55,10 @@ impl Tie {
         let grants = snapshot.granted_tokens().count();
         let rivals = || snapshot.responses.iter().filter_map(rival_value);
         let may_still_vote = match snapshot.tally.outcome() {
-            Outcome::Won => return None,
-            Outcome::Lost => nodes.len() - snapshot.tally.responded(),
+            VoteOutcome::Won => return None,
+            VoteOutcome::Lost => nodes.len() - snapshot.tally.responded(),
             // The round has timed out, so the missing nodes are silent.
-            Outcome::Pending => 0,
+            VoteOutcome::Pending => 0,
         };
         // The grants alone fall short of a quorum, so any round that passes this check has a rival.
         if grants == 0 || grants + rivals().count() + may_still_vote < nodes.quorum() {
@@ -123,7 +123,7 @@ fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
     else {
         return None;
     };
-    if holder_id(value) == SHARED.as_bytes() {
+    if holder_id(value) == SHARED_LOCK_PREFIX.as_bytes() {
         // The list ends with that reader's value and a time, each on its own line.
         return value.rsplit(|byte| *byte == b'\n').nth(1);
     }

@@ -133,7 +133,7 @@ impl Cached {
     async fn fetch_rows(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, RepositoryError> {
         let stamp = self.shared.local.stamp();
         let started = Instant::now();
-        let rows = self.store().read_together(keys).await?;
+        let rows = self.store().read_with_shared_query(keys).await?;
         let is_recent = started.elapsed() < SLOW_READ_THRESHOLD;
         for row in &rows {
             if row.resident_epoch.is_some() {

@@ -19,7 +19,7 @@ use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::engine::{Job, JobError, JobResult};
 use crate::finish_on_drop::FinishOnDrop;
 use crate::repository::error::RepositoryError;
-use crate::repository::{BoxFuture, Level, Read, StockRepository, public_view};
+use crate::repository::{BoxFuture, Level, Read, StockRepository, into_public_result};
 use crate::store::{Creation, Store};
 
 /// A record whose read took longer than this is not written to Redis. A newer version may have been
@@ -303,7 +303,7 @@ impl StockRepository for Cached {
 
     /// Continues if the future is dropped, so that the cache learns of the change.
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(self.run(Job::new(request))))
+        Box::pin(into_public_result(self.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

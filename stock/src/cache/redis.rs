@@ -13,7 +13,7 @@ use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::redis::connection::{Connection, DATABASE_ADDRESS_KEY, DATABASE_IDENTITY_KEY};
-use crate::redis::record::{self, FIELDS, Hint, channel};
+use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, channel_name};
 use crate::redis_address::RedisAddress;
 
 /// The key that holds the generation, which counts how often the cache was cleared. It never
@@ -62,7 +62,7 @@ impl RedisLevel {
             connection: RwLock::new(None),
             generation: AtomicU64::new(0),
             read_timeout: settings.patience,
-            channel: channel(
+            channel: channel_name(
                 settings
                     .redis
                     .as_ref()
@@ -92,7 +92,7 @@ impl RedisLevel {
             pipeline
                 .cmd("HMGET")
                 .arg(record_key(generation, key))
-                .arg(&FIELDS);
+                .arg(&RECORD_FIELDS);
         }
         let responses = pipeline.query_async::<Vec<Value>>(&mut connection);
         let Ok(Ok(responses)) = tokio::time::timeout(self.read_timeout, responses).await else {
@@ -104,7 +104,7 @@ impl RedisLevel {
             .ok()?
             .unwrap_or_default();
         let record = |(&key, values): (&StockKey, &Value)| match values {
-            Value::Array(values) if stored == generation => record::record(key, values),
+            Value::Array(values) if stored == generation => record::parse_record(key, values),
             _ => None,
         };
         Some((stored, keys.iter().zip(records).map(record).collect()))
@@ -128,8 +128,8 @@ impl RedisLevel {
             expires,
         } in writes
         {
-            let hint = record.map_or(Hint::Doubtful(key), |record| {
-                Hint::Changed(key, record.version)
+            let hint = record.map_or(CacheMessage::OutcomeUnknown(key), |record| {
+                CacheMessage::Changed(key, record.version)
             });
             let ttl = expires.saturating_duration_since(now).as_millis();
             call.key(record_key(generation, key));
@@ -137,7 +137,7 @@ impl RedisLevel {
                 .arg(u64::try_from(ttl).unwrap_or(u64::MAX));
             match record {
                 Some(record) => call.arg(&record::fields(&record).map(|(_, value)| value)),
-                None => call.arg(&[""; FIELDS.len()]),
+                None => call.arg(&[""; RECORD_FIELDS.len()]),
             };
         }
         let older: i64 = call.invoke_async(connection).await?;
@@ -153,7 +153,7 @@ impl RedisLevel {
         let mut pipeline = redis::pipe();
         pipeline.cmd("INCR").arg(GENERATION_KEY);
         pipeline
-            .publish(&self.channel, Hint::Cleared.to_string())
+            .publish(&self.channel, CacheMessage::Cleared.to_string())
             .ignore();
         let (generation,) = pipeline.query_async(connection).await?;
         Ok(generation)
@@ -196,7 +196,10 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
         .del(&[DATABASE_IDENTITY_KEY, DATABASE_ADDRESS_KEY])
         .ignore();
     pipeline
-        .publish(channel(address.db.into()), Hint::Cleared.to_string())
+        .publish(
+            channel_name(address.db.into()),
+            CacheMessage::Cleared.to_string(),
+        )
         .ignore();
     let (generation,): (u64,) = pipeline.query_async(&mut connection).await?;
     let current = format!("product_stock:g{generation}:");

@@ -17,7 +17,7 @@ use redis::{ConnectionInfo, IntoConnectionInfo as _, RedisResult};
 
 use super::Settings;
 use super::shared::Shared;
-use crate::redis::connection::{Connection, Failures};
+use crate::redis::connection::{Connection, ReconnectBackoff};
 use crate::redis_address::RedisAddress;
 
 /// The timeout for connecting and for background commands. Reads have their own timeout.
@@ -40,15 +40,15 @@ pub(super) async fn run(
     settings: Settings,
 ) -> RedisResult<Infallible> {
     let info = address.into_connection_info()?;
-    let mut failures = Failures::default();
+    let mut failures = ReconnectBackoff::default();
     loop {
         let started = Instant::now();
         let Err(error) = run_session(&shared, &info, &settings).await;
         shared.set_connection(None);
         if started.elapsed() > STABLE_SESSION_THRESHOLD {
-            failures = Failures::default();
+            failures = ReconnectBackoff::default();
         }
-        tokio::time::sleep(failures.add(&info, &error)).await;
+        tokio::time::sleep(failures.record_failure(&info, &error)).await;
     }
 }
 
@@ -68,7 +68,7 @@ async fn run_session(
     };
     let mut connection = Connection::open(info, RESPONSE_TIMEOUT, on_message).await?;
     if let Some(database) = &settings.database {
-        connection.compare_database(database).await;
+        connection.warn_of_other_database(database).await;
     }
     connection.commands.subscribe(&shared.redis.channel).await?;
     tokio::select! {

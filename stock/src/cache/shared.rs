@@ -13,7 +13,7 @@ use super::redis::RedisLevel;
 use super::single_flight::SingleFlight;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::record::Hint;
+use crate::redis::record::CacheMessage;
 use crate::repository::Level;
 
 /// What the cache and its Redis task share.
@@ -87,13 +87,13 @@ impl Shared {
     /// Handles a message of another instance.
     pub(super) fn handle_message(&self, message: &str) {
         counter!("stock_cache_invalidations_total").increment(1);
-        match Hint::parse(message) {
-            Some(Hint::Changed(key, version)) => self.local.raise_min_version(key, version),
-            Some(Hint::Doubtful(key)) => self.local.forget(key),
+        match CacheMessage::parse(message) {
+            Some(CacheMessage::Changed(key, version)) => self.local.raise_min_version(key, version),
+            Some(CacheMessage::OutcomeUnknown(key)) => self.local.forget(key),
             // Another instance has cleared the cache in Redis, so clear this in-process cache too.
             // Clearing also changes the generation number in Redis, which the next heartbeat
             // fetches.
-            Some(Hint::Cleared) => self.clear(),
+            Some(CacheMessage::Cleared) => self.clear(),
             None => tracing::debug!(
                 message,
                 "ignoring an unknown cache message from an instance of another version"

@@ -11,7 +11,7 @@ use redlock::Redlock;
 use serde_json::json;
 
 use super::command_inventory::CACHE_TIMEOUT;
-use super::output::say;
+use super::output::print_line;
 use super::show_only_settings;
 use crate::cache::{self, Cached, Warmed};
 use crate::instance::lock_nodes;
@@ -131,7 +131,7 @@ impl Cache {
                 let (generation, removed) = cache::clear(&address)
                     .await
                     .with_context(|| address.to_string())?;
-                say(format_args!(
+                print_line(format_args!(
                     "{removed} records removed from the cache, generation {generation} begins"
                 ))?;
             }
@@ -145,7 +145,7 @@ impl Cache {
                     database,
                     missing,
                 } = warm_cache(settings, &address, list).await?;
-                say(format_args!(
+                print_line(format_args!(
                     "{database} records loaded into {address}, {redis} were already there, \
                      {missing} do not exist"
                 ))?;
@@ -167,9 +167,12 @@ async fn invalidate_cursors(settings: &Settings) -> anyhow::Result<()> {
     if settings.migrates() {
         store.migrate().await.with_context(|| url.to_string())?;
     }
-    store.end_cursors().await.with_context(|| url.to_string())?;
+    store
+        .invalidate_cursors()
+        .await
+        .with_context(|| url.to_string())?;
     store.close().await;
-    say(format_args!(
+    print_line(format_args!(
         "consumers of the change feed of {url} will get 410, and must start over"
     ))?;
     Ok(())
@@ -234,11 +237,11 @@ impl Locks {
             .with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
-            0 => say(format_args!("in-process lock nodes adopted for {url}"))?,
-            1 => say(format_args!("1 lock node adopted for {url}"))?,
-            nodes => say(format_args!("{nodes} lock nodes adopted for {url}"))?,
+            0 => print_line(format_args!("in-process lock nodes adopted for {url}"))?,
+            1 => print_line(format_args!("1 lock node adopted for {url}"))?,
+            nodes => print_line(format_args!("{nodes} lock nodes adopted for {url}"))?,
         }
-        say(
+        print_line(
             "running instances keep their old lock nodes: restart them one after another with the \
              new list",
         )?;
@@ -265,7 +268,7 @@ impl Logs {
         };
         let (removed, holds) = pruned.with_context(|| url.to_string())?;
         store.close().await;
-        say(format_args!(
+        print_line(format_args!(
             "{removed} log entries and {holds} closed holds removed from {url}"
         ))?;
         Ok(())
@@ -277,7 +280,7 @@ pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
     let (url, store) = open_store(settings).await?;
     store.migrate().await.with_context(|| url.to_string())?;
     store.close().await;
-    say(format_args!("{url} is up to date"))?;
+    print_line(format_args!("{url} is up to date"))?;
     Ok(())
 }
 
@@ -289,7 +292,7 @@ pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Resul
             let Shown { variable, flag, value, source } = shown;
             json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": describe_source(shown) })
         });
-        return say(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
+        return print_line(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
     }
     let mut table = Table::new();
     table
@@ -299,7 +302,7 @@ pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Resul
         let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
         table.add_row([shown.variable.clone(), value, describe_source(shown)]);
     }
-    say(table)
+    print_line(table)
 }
 
 /// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.

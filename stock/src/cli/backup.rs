@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 
-use super::output::say;
+use super::output::print_line;
 use crate::settings::{Settings, SettingsError};
 use crate::store::{DatabaseUrl, backup};
 
@@ -41,7 +41,7 @@ impl Backup {
         let records = backup::write(&path, &self.file)
             .await
             .with_context(|| format!("cannot back up {database} to {file}"))?;
-        say(format_args!(
+        print_line(format_args!(
             "{database} is backed up to {file}; records: {records}"
         ))?;
         Ok(())
@@ -56,21 +56,25 @@ impl Restore {
         let restored = backup::restore(&self.file, &path)
             .await
             .with_context(|| format!("cannot restore {database} from {file}"))?;
-        say(format_args!(
+        print_line(format_args!(
             "{database} is restored from {file}; records: {}",
             restored.records
         ))?;
         if let Some(replaced) = restored.replaced {
-            say(format_args!(
+            print_line(format_args!(
                 "the replaced database is kept as {}",
                 replaced.display()
             ))?;
         }
         if self.settings.redis_host.is_some() {
-            say("Redis still has newer records: if you use resident, empty the Redis database")?;
+            print_line(
+                "Redis still has newer records: if you use resident, empty the Redis database",
+            )?;
         }
-        say("units that were sold after the backup are on sale again")?;
-        say("before you start an instance, run `stock cache clear --restored` and `stock check`")?;
+        print_line("units that were sold after the backup are on sale again")?;
+        print_line(
+            "before you start an instance, run `stock cache clear --restored` and `stock check`",
+        )?;
         Ok(())
     }
 }

@@ -6,9 +6,9 @@ use anyhow::Context as _;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::output::say;
+use super::output::print_line;
 use crate::settings::Settings;
-use crate::store::check::{self, Event, Summary, Variant};
+use crate::store::check::{self, CheckEvent, CheckSummary, Variant};
 use crate::store::{self, DatabaseUrl};
 
 /// Compares each record with its log and holds, even while the service is running.
@@ -26,7 +26,7 @@ impl Check {
     pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
         let url = self.settings.database()?;
         let checked = check_with_progress(&url).await;
-        let Summary {
+        let CheckSummary {
             records,
             entries,
             open_holds,
@@ -35,20 +35,20 @@ impl Check {
         let counts =
             format!("records: {records}, log entries: {entries}, open holds: {open_holds}");
         if differing > 0 {
-            say(format_args!(
+            print_line(format_args!(
                 "{url} is not consistent; {counts}; records that differ: {differing}"
             ))?;
             return Ok(ExitCode::FAILURE);
         }
         if records == 0 {
-            say("warning: the database has no records")?;
+            print_line("warning: the database has no records")?;
         }
-        say(format_args!("{url} is consistent; {counts}"))?;
+        print_line(format_args!("{url} is consistent; {counts}"))?;
         Ok(ExitCode::SUCCESS)
     }
 }
 
-async fn check_with_progress(url: &DatabaseUrl) -> anyhow::Result<Summary> {
+async fn check_with_progress(url: &DatabaseUrl) -> anyhow::Result<CheckSummary> {
     if let DatabaseUrl::Sqlite(file) = url
         && matches!(file.path.try_exists(), Ok(false))
     {
@@ -65,19 +65,19 @@ async fn check_with_progress(url: &DatabaseUrl) -> anyhow::Result<Summary> {
 
 /// Prints an event or updates the progress bar, which is only visible if standard error is a
 /// terminal.
-fn show_event(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
+fn show_event(event: CheckEvent, bar: &ProgressBar) -> anyhow::Result<()> {
     let text = match event {
-        Event::Read { what, rows } => {
+        CheckEvent::Read { what, rows } => {
             bar.set_message(what);
             bar.inc(rows);
             return Ok(());
         }
-        Event::Comparing { records, entries } => {
+        CheckEvent::Comparing { records, entries } => {
             bar.set_length(entries);
             bar.reset();
             format!("comparing {records} records with their log and their holds")
         }
-        Event::Differs {
+        CheckEvent::Differs {
             variant,
             warehouse_id,
             differences,
@@ -88,7 +88,7 @@ fn show_event(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
                 .map(|difference| format!("{record}: {difference}"));
             Vec::from_iter(lines).join("\n")
         }
-        Event::SeveralProducts {
+        CheckEvent::SeveralProducts {
             variant,
             ids: [one, other],
         } => format!(
@@ -97,7 +97,7 @@ fn show_event(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
             variant_label(&variant)
         ),
     };
-    bar.suspend(|| say(text))
+    bar.suspend(|| print_line(text))
 }
 
 fn variant_label(Variant { id, sku }: &Variant) -> String {

@@ -27,7 +27,7 @@ pub(super) const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Inventory> {
     let config = Config {
         migrates: false,
-        only_reads: true,
+        is_read_only: true,
         ..command_config(settings)?
     };
     open_with(&config).await
@@ -51,7 +51,7 @@ fn command_config(settings: &Settings) -> anyhow::Result<Config> {
     settings.cache_warm.clear();
     Ok(Config {
         has_background_jobs: false,
-        ..Config::of(&settings, Mode::Service)?
+        ..Config::from_settings(&settings, Mode::Service)?
     })
 }
 

@@ -6,10 +6,10 @@ use anyhow::Context as _;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::output::say;
+use super::output::print_line;
 use crate::failpoint;
 use crate::settings::{Settings, SettingsError};
-use crate::store::copy::{self, Progress};
+use crate::store::copy::{self, CopyProgress};
 use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
 
 /// Copies a SQLite database into the empty MySQL or MariaDB database at DATABASE_URL. Stop all
@@ -29,7 +29,7 @@ pub(crate) struct CopyDatabase {
 
 impl CopyDatabase {
     pub(crate) async fn run(&self) -> anyhow::Result<()> {
-        failpoint::plant();
+        failpoint::plant_from_env();
         let file = self.source()?;
         let url = self.target()?;
         let store = store::open(&url).await;
@@ -41,7 +41,7 @@ impl CopyDatabase {
         let file = file.display();
         let rows = copied.with_context(|| format!("cannot copy {file} to {url}"))?;
         store.close().await;
-        say(format_args!(
+        print_line(format_args!(
             "{file} is copied to {url}; all {rows} rows are equal\n\
              start the instances on the copy, and do not serve {file} again"
         ))
@@ -76,28 +76,28 @@ impl CopyDatabase {
 
 /// Prints a step or updates the progress bar, which is only visible if standard error is a
 /// terminal.
-fn show_progress(progress: Progress<'_>, bar: &ProgressBar) {
+fn show_progress(progress: CopyProgress<'_>, bar: &ProgressBar) {
     let start_step = |step: &'static str, rows: u64| {
         bar.set_length(rows);
         bar.set_message(step);
         bar.reset();
     };
     let line = match progress {
-        Progress::Advanced { rows } => return bar.inc(rows),
-        Progress::Clearing => "deleting the rows of an unfinished copy".to_owned(),
-        Progress::Copying { rows } => {
+        CopyProgress::Advanced { rows } => return bar.inc(rows),
+        CopyProgress::Clearing => "deleting the rows of an unfinished copy".to_owned(),
+        CopyProgress::Copying { rows } => {
             start_step("copying", rows);
             format!("copying {rows} rows")
         }
-        Progress::Copied { table, rows } => format!("{table}: {rows}"),
-        Progress::Comparing { rows } => {
+        CopyProgress::Copied { table, rows } => format!("{table}: {rows}"),
+        CopyProgress::Comparing { rows } => {
             start_step("comparing", rows);
             "comparing both sides".to_owned()
         }
     };
     // Ignore a failure to print progress, so that the copy continues. If the output stays broken,
     // the command reports that when it prints its final line.
-    let _ = bar.suspend(|| say(line));
+    let _ = bar.suspend(|| print_line(line));
     // Pause until a line of input arrives, so that a test can control the progress of the copy.
     if failpoint::planted("copy-paused") {
         let _ = std::io::stdin().read_line(&mut String::new());

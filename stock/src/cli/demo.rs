@@ -34,8 +34,8 @@ use tokio_util::sync::CancellationToken;
 use self::instances::Instances;
 use self::scenario::Scenario;
 use self::screen::{Screen, TERMINAL_WIDTH};
-use super::output::say;
-use super::serve::LAST_STEPS;
+use super::output::print_line;
+use super::serve::CLOSE_TIMEOUT;
 use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
@@ -127,7 +127,7 @@ impl Demo {
         instances.close().await;
         let instance = service.inventory().instance().clone();
         service.close().await;
-        instance.close(LAST_STEPS).await;
+        instance.close(CLOSE_TIMEOUT).await;
         screen.set_status_line("");
         let report = report?;
         // Keep each sentence on one line in a pipe or a file, so that `grep` finds it.
@@ -137,7 +137,7 @@ impl Demo {
         } else {
             usize::MAX
         };
-        say(report.render(width))?;
+        print_line(report.render(width))?;
         Ok(if report.is_correct() {
             ExitCode::SUCCESS
         } else {

@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::output::{eprint_line, say};
+use super::output::{eprint_line, print_line};
 use crate::pinned_tls;
 use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
@@ -47,7 +47,7 @@ impl Health {
                 .with_context(|| format!("{address} did not respond within {} s", self.timeout))?
                 .with_context(|| format!("{address} cannot be reached"))?;
         if is_success {
-            say(response)?;
+            print_line(response)?;
             return Ok(ExitCode::SUCCESS);
         }
         eprint_line(response);

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 
 /// Prints a line to standard output in a single write. Fails on any write error other than a closed
 /// pipe, such as a full disk.
-pub(super) fn say(line: impl Display) -> anyhow::Result<()> {
+pub(super) fn print_line(line: impl Display) -> anyhow::Result<()> {
     match io::stdout().write_all(format!("{line}\n").as_bytes()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written.context("cannot write to standard output"),

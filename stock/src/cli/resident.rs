@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 
-use super::output::say;
+use super::output::print_line;
 use super::show_only_settings;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
@@ -95,16 +95,16 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
         disagree,
         refused,
     } = comparison?;
-    say(format_args!(
+    print_line(format_args!(
         "{agree} resident records agree, {disagree} do not"
     ))?;
     if refused > 0 {
-        say(format_args!(
+        print_line(format_args!(
             "{refused} accepted orders were refused by the database. Settle them with the customers, then delete the \
              stream: redis-cli DEL product_stock:resident:refused"
         ))?;
     }
-    say(
+    print_line(
         "this command only compares Redis with the database; `stock check` compares records with \
          their log and holds",
     )?;
@@ -137,7 +137,7 @@ async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
             comparison.agree += 1;
         } else {
             comparison.disagree += 1;
-            say(format_args!(
+            print_line(format_args!(
                 "{}: {}",
                 state.key,
                 describe_difference(&state)
@@ -150,7 +150,7 @@ async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
 
 async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
     for record in all_residents(instance).await? {
-        say(format_args!(
+        print_line(format_args!(
             "{}: version {} is written",
             record.key, record.version
         ))?;
@@ -167,7 +167,7 @@ async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
 async fn print_rejected_orders(resident: &Resident) -> anyhow::Result<usize> {
     let refused = resident.refused().await?;
     for order in &refused {
-        say(format_args!(
+        print_line(format_args!(
             "refused: request {}, {}: {}",
             order.request_id, order.order, order.reason
         ))?;
@@ -219,7 +219,7 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
         let was_resident = resident.release(key).await;
         released += u64::from(was_resident.with_context(|| key.to_string())?);
     }
-    say(format_args!("{released} records released"))?;
+    print_line(format_args!("{released} records released"))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -227,7 +227,7 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
 /// waiting orders for it.
 async fn ensure_in_redis(resident: &Resident, keys: &[StockKey]) -> anyhow::Result<()> {
     for &key in keys {
-        let is_elsewhere = resident.is_elsewhere(key).await;
+        let is_elsewhere = resident.is_missing_from_redis(key).await;
         anyhow::ensure!(
             !is_elsewhere.with_context(|| key.to_string())?,
             "nothing was released: {key} is resident, but this Redis does not have it, so its \

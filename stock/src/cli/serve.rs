@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::output::say;
+use super::output::print_line;
 use super::signals::Signals;
 use crate::instance::{Config, Instance, Mode};
 use crate::metrics;
@@ -14,7 +14,7 @@ use crate::service::BoundListener;
 use crate::settings::ServiceSettings;
 
 /// Time limit for closing leases and connections, after the service has stopped.
-pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the HTTP service.
 ///
@@ -54,7 +54,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     tokio::spawn(inventory.warm_up(settings.warm_list.clone()));
     let url = service.url();
     let database = instance.store().url();
-    say(format_args!(
+    print_line(format_args!(
         "listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}"
     ))?;
     tracing::info!(url, %database, "listening");
@@ -69,7 +69,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
         // Redis, so Redis may hold that many seconds of orders that must still be written to the
         // database.
         instance
-            .close(LAST_STEPS + settings.base.resident_lag)
+            .close(CLOSE_TIMEOUT + settings.base.resident_lag)
             .await;
     };
     tokio::select! {
@@ -81,7 +81,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
 async fn open_instance(settings: &ServiceSettings) -> anyhow::Result<Instance> {
     let config = Config {
         lock_ttl: settings.lock_ttl,
-        ..Config::of(&settings.base, Mode::Service)?
+        ..Config::from_settings(&settings.base, Mode::Service)?
     };
     Instance::open_with(&config).await
 }

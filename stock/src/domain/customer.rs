@@ -11,7 +11,7 @@ pub(crate) struct CustomerRow {
     pub(crate) position: u64,
     pub(crate) customer: Customer,
     /// The limit check that this row records, or `None` if the row only names the customer.
-    pub(crate) check: Option<Check>,
+    pub(crate) check: Option<LimitCheck>,
 }
 
 impl CustomerRow {
@@ -23,9 +23,9 @@ impl CustomerRow {
     /// older versions never read it.
     pub(crate) fn revision(order_id: &OrderId, position: u64) -> Self {
         Self {
-            order_id: order_id.of_revisions(),
+            order_id: order_id.cart_revisions_id(),
             position,
-            customer: Customer::stored("no customer".to_owned()),
+            customer: Customer::new_unchecked("no customer".to_owned()),
             check: None,
         }
     }
@@ -33,7 +33,7 @@ impl CustomerRow {
 
 /// A purchase limit check that a request has passed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Check {
+pub(crate) struct LimitCheck {
     /// The sequence number among this customer's checks, starting at 1. Two transactions that
     /// cannot see each other's units choose the same number, so only one of them can commit.
     pub(crate) turn: u64,

@@ -120,7 +120,7 @@ impl Hold {
         let quantity = Quantity::new(self.held.locked).ok()?;
         let mut change =
             Change::new(self.key, Operation::Unlock, quantity).order(self.order_id.clone());
-        change.ended_at = Some(self.ends_at()?);
+        change.expired_at = Some(self.ends_at()?);
         Some(change)
     }
 
@@ -136,7 +136,7 @@ impl Hold {
         let Some(hold) = hold.filter(|hold| hold.state == HoldState::Open) else {
             return Self::open(hold, stock_id, order_id, change);
         };
-        if let Some(ended_at) = change.ended_at
+        if let Some(ended_at) = change.expired_at
             && (hold.ends_at() != Some(ended_at) || hold.held.locked != quantity)
         {
             return Err(Refusal::HoldChanged {
@@ -147,10 +147,10 @@ impl Hold {
             .held
             .apply(operation, quantity)
             .ok_or_else(|| hold.exceeded_error(operation, quantity))?;
-        if change.ended_at.is_some() && planted("holds-kept-when-over") {
+        if change.expired_at.is_some() && planted("holds-kept-when-over") {
             held = hold.held;
         }
-        let state = match (held == Held::default(), change.ended_at) {
+        let state = match (held == Held::default(), change.expired_at) {
             (false, _) => HoldState::Open,
             (true, None) => HoldState::Closed,
             (true, Some(_)) => HoldState::Expired,
@@ -161,7 +161,7 @@ impl Hold {
             (_, Some(expires_in)) => Expiry::In(expires_in),
             (_, None) => hold.expiry,
         };
-        let lapsed = change.ended_at.is_some() || (hold.lapsed && operation != Operation::Lock);
+        let lapsed = change.expired_at.is_some() || (hold.lapsed && operation != Operation::Lock);
         Ok(Self {
             held,
             state,
@@ -201,7 +201,7 @@ impl Hold {
                 None => Refusal::HoldNotFound {
                     order_id: order_id.clone(),
                 },
-                Some(_) if change.ended_at.is_some() => Refusal::HoldChanged {
+                Some(_) if change.expired_at.is_some() => Refusal::HoldChanged {
                     order_id: order_id.clone(),
                 },
                 Some(hold) if hold.state == HoldState::Expired => Refusal::HoldExpired {

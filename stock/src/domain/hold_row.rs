@@ -13,7 +13,7 @@ use crate::domain::hold::{Hold, HoldState};
 use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
 use crate::domain::request::{Change, Customer};
 
-pub(crate) use self::history::history;
+pub(crate) use self::history::describe_history;
 
 /// A hold plus its newer columns, which cannot be added to [`Hold`] because that type is public.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) struct HoldRow {
     /// The customer of its order, as it was read.
     pub(crate) customer: Option<Customer>,
     /// Becomes `None` permanently once an older version of this program has written the hold.
-    pub(crate) totals: Option<Totals>,
+    pub(crate) totals: Option<HoldTotals>,
     /// The total number of units that the order is known to have locked in this record.
     pub(crate) ordered: u64,
     /// Whether a lock of the whole order may have written this hold. Such a lock decides who the
@@ -34,7 +34,7 @@ pub(crate) struct HoldRow {
 
 /// How many units have left a hold, broken down by what happened to them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Totals {
+pub(crate) struct HoldTotals {
     pub(crate) shipped: u64,
     pub(crate) cancelled: u64,
     pub(crate) refunded: u64,
@@ -87,7 +87,7 @@ impl HoldRow {
                 hold,
                 product_id,
                 customer: None,
-                totals: Some(Totals::default()),
+                totals: Some(HoldTotals::default()),
                 ordered: 0,
                 is_placed: false,
             },
@@ -141,13 +141,13 @@ impl HoldRow {
     }
 }
 
-impl Totals {
+impl HoldTotals {
     /// Returns the totals after any change other than a lock, or `None` if a total would be too
     /// large for JSON.
     fn after_change(mut self, change: &Change) -> Option<Self> {
         let units = change.quantity.get();
         let total = match change.operation {
-            Operation::Unlock if change.ended_at.is_some() => {
+            Operation::Unlock if change.expired_at.is_some() => {
                 self.lost += units;
                 &mut self.expired
             }

@@ -70,7 +70,7 @@ impl LogEntry {
 /// Everything that the log stores about one change. [`LogEntry`] is public and cannot gain fields,
 /// so new columns go here.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct FullEntry {
     pub(crate) change: LogEntry,
     pub(crate) note: Note,
     /// The units that the order had lost at that time. Set only in the first entry that a lock of
@@ -78,14 +78,14 @@ pub(crate) struct Entry {
     pub(crate) lost_lines: Vec<LostLine>,
 }
 
-impl Entry {
+impl FullEntry {
     /// Whether this entry was written for an identical change, in a request with this fingerprint.
     pub(crate) fn matches(&self, change: &Change, fingerprint: Option<&str>) -> bool {
-        self.change.is_of(change) && self.note == change.note_in(fingerprint)
+        self.change.is_of(change) && self.note == change.note_with_fingerprint(fingerprint)
     }
 }
 
-impl From<LogEntry> for Entry {
+impl From<LogEntry> for FullEntry {
     fn from(change: LogEntry) -> Self {
         Self {
             change,

@@ -34,7 +34,7 @@ impl Reason {
     }
 
     /// A reason from the database.
-    pub(crate) fn stored(text: String) -> Self {
+    pub(crate) fn new_unchecked(text: String) -> Self {
         Self(text.into())
     }
 
@@ -67,7 +67,7 @@ impl Reference {
     }
 
     /// A reference from the database.
-    pub(crate) fn stored(text: String) -> Self {
+    pub(crate) fn new_unchecked(text: String) -> Self {
         Self(text.into())
     }
 

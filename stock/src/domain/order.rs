@@ -116,7 +116,7 @@ impl OrderLine {
     }
 
     /// Converts this line into a `lock` change that has no order id yet.
-    pub(crate) fn change(&self) -> Result<Change, InvalidRequest> {
+    pub(crate) fn to_lock_change(&self) -> Result<Change, InvalidRequest> {
         let mut change =
             Change::lock_in_first_of(self.variant_id, &self.warehouse_ids, self.quantity)?;
         change.keep = self.keep;
@@ -179,7 +179,7 @@ impl OrderRequest {
 
     /// Builds the [`Request`] that a repository runs. It names the records of the lines, but not
     /// yet the records of the order's holds.
-    pub(crate) fn request(&self) -> Result<Request, InvalidRequest> {
+    pub(crate) fn to_request(&self) -> Result<Request, InvalidRequest> {
         let customer = self.customer.as_deref().map(Customer::new).transpose()?;
         let changes = match &self.verb {
             Verb::Lock { lines, .. } if self.replace && lines.is_empty() => {
@@ -261,7 +261,7 @@ impl OrderRequest {
                 expires_in,
                 reason: self.reason.clone(),
                 reference: self.reference.clone(),
-                ..line.change()?
+                ..line.to_lock_change()?
             })
         };
         lines.iter().map(lock).collect()

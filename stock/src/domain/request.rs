@@ -110,7 +110,7 @@ impl Request {
     }
 
     /// Adds more records whose rows must be locked. Applies only to a request for a whole order.
-    pub(crate) fn lock_also(&mut self, keys: &[StockKey]) {
+    pub(crate) fn add_rows_to_lock(&mut self, keys: &[StockKey]) {
         if let Some(order) = &mut self.order {
             order.keys.extend(keys);
         }
@@ -124,7 +124,8 @@ impl Request {
     /// Whether the request has no changes of its own, because they follow from the holds of its
     /// order.
     pub(crate) fn derives_changes_from_holds(&self) -> bool {
-        self.order_kind().is_some_and(|kind| !kind.has_changes())
+        self.order_kind()
+            .is_some_and(|kind| !kind.has_own_changes())
     }
 
     /// The lines of a move or a return.

@@ -84,7 +84,7 @@ pub struct InvalidSku {
 impl InvalidSku {
     /// Returns the error message without quoting the invalid SKU.
     #[cfg(feature = "service")]
-    pub(crate) fn cause(&self) -> String {
+    pub(crate) fn message_without_sku(&self) -> String {
         format!(
             "the SKU {}; expected 1 to {MAX_SKU} bytes without control characters or surrounding \
              spaces",

@@ -22,14 +22,14 @@ use self::state::{State, TrackedHold, TrackedRow};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Hold, Refusal};
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::{Entry, LogEntry};
+use crate::domain::log::{FullEntry, LogEntry};
 use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{Change, OrderKind, Request, RequestId, WholeOrder};
 
 pub use self::changed::Changed;
 pub use self::result::Rejection;
-pub(crate) use self::result::{FullAnswer, Rejected};
+pub(crate) use self::result::{FullAnswer, RejectionWithLine};
 
 /// The rows that a transaction has read, and the changes made to them so far. A row that is missing
 /// here is treated as missing from the database.
@@ -37,7 +37,7 @@ pub(crate) use self::result::{FullAnswer, Rejected};
 pub struct UnitOfWork {
     state: State,
     /// The entries that were in the log already, followed by those of the new changes.
-    entries: Vec<Entry>,
+    entries: Vec<FullEntry>,
     first_new_entry: usize,
     /// The range in `entries` that belongs to each applied request.
     entries_by_request: HashMap<RequestId, Range<usize>>,
@@ -71,7 +71,7 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one
     /// request are together, in the order of their position. Must be called before any request is
     /// decided.
-    pub(crate) fn put_logged_entries(&mut self, entries: Vec<Entry>) {
+    pub(crate) fn put_logged_entries(&mut self, entries: Vec<FullEntry>) {
         for (index, entry) in entries.iter().enumerate() {
             self.entries_by_request
                 .entry(entry.change.request_id.clone())
@@ -84,7 +84,7 @@ impl UnitOfWork {
 
     /// Applies a request completely or not at all. If it was applied before, it changes nothing and
     /// gets its first response.
-    pub(crate) fn decide(&mut self, request: &Request) -> Result<FullAnswer, Rejected> {
+    pub(crate) fn decide(&mut self, request: &Request) -> Result<FullAnswer, RejectionWithLine> {
         let request_id = request.request_id.clone();
         let known = self.entries_by_request.get(&request_id).cloned();
         let replayed = known.is_some();
@@ -118,10 +118,10 @@ impl UnitOfWork {
     }
 
     /// Works out what a new request would change, without modifying the state.
-    fn draft_edits(&self, request: &Request) -> Result<Edits, Rejected> {
+    fn draft_edits(&self, request: &Request) -> Result<Edits, RejectionWithLine> {
         for (line, change) in request.changes.iter().enumerate() {
             self.check_preconditions(change)
-                .map_err(|rejection| rejection.at(line))?;
+                .map_err(|rejection| rejection.at_line(line))?;
         }
         let mut draft = Draft::new(&self.state, request);
         match &request.order {
@@ -145,7 +145,7 @@ impl UnitOfWork {
     }
 
     /// Returns everything that must be written, sorted by record.
-    pub(crate) fn finish(mut self) -> Changeset {
+    pub(crate) fn into_changeset(mut self) -> Changeset {
         let changed = self
             .state
             .rows
@@ -201,7 +201,7 @@ impl UnitOfWork {
     fn replay_records(
         &self,
         request: &Request,
-        entries: &[Entry],
+        entries: &[FullEntry],
     ) -> Result<Vec<StockRecord>, Rejection> {
         let conflict = || Rejection::Conflict {
             request_id: request.request_id.clone(),
@@ -222,17 +222,17 @@ impl UnitOfWork {
     }
 }
 
-fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), Rejected> {
+fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), RejectionWithLine> {
     for (line, change) in changes.iter().enumerate() {
         draft
             .apply(line, change)
-            .map_err(|rejection| rejection.at(line))?;
+            .map_err(|rejection| rejection.at_line(line))?;
     }
     Ok(())
 }
 
 /// Applies a request for a whole order, and checks the limits of the order's customer.
-fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
+fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), RejectionWithLine> {
     let request = draft.request;
     let customer = draft.resolve_customer(order)?;
     match &order.kind {
@@ -257,7 +257,7 @@ fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejec
 }
 
 /// Moves or extends all units that the order holds now.
-fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
+fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), RejectionWithLine> {
     let changes = order.changes_of_holds(&draft.holds_of(&order.order_id))?;
     let needed = changes.iter().map(|change| change.key);
     order.require_rows_locked(&draft.request.keys(), needed)?;
@@ -265,7 +265,7 @@ fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rej
 }
 
 /// Whether the request is identical to the one that wrote these log entries.
-fn is_retry(request: &Request, entries: &[Entry]) -> bool {
+fn is_retry(request: &Request, entries: &[FullEntry]) -> bool {
     let fingerprint = request.fingerprint();
     let order = request.order.as_deref();
     let Some(order) = order.filter(|order| !matches!(order.kind, OrderKind::Lock { .. })) else {
@@ -296,7 +296,7 @@ pub(crate) struct Changeset {
     /// Rows that changed.
     pub(crate) rows: Vec<RowWrite>,
     /// One entry for each change, sorted by record and version.
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Vec<FullEntry>,
     /// Changed and new holds.
     pub(crate) holds: Vec<HoldRow>,
     /// New rows that link orders to customers and record limit checks.

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::queue::Queue;
 use self::queue::QueuedJob;
 use super::error::RepositoryError;
-use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseResponse, Queuing};
+use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseQueuing, LeaseResponse};
 use super::stuck_rows::{RowVersions, RowWaiter, StuckRows};
 use super::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 use super::waits::Wait;
@@ -33,7 +33,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
 use crate::failpoint;
 use crate::store::LockWait;
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 use crate::timing::FORWARDED_LEASE_TIMEOUT;
 
 /// The maximum number of changes in one transaction. A larger transaction would take longer without
@@ -90,7 +90,7 @@ struct CommitLoop {
 impl CommitLoop {
     fn new(
         runner: Arc<TransactionRunner>,
-        locks: Option<(Redlock, Queuing)>,
+        locks: Option<(Redlock, LeaseQueuing)>,
         arrivals: mpsc::UnboundedReceiver<QueuedJob>,
     ) -> Self {
         Self {
@@ -166,7 +166,7 @@ impl CommitLoop {
     fn reject_overdue_jobs(&mut self) {
         let now = Instant::now();
         for late in self.waiting.extract_if(.., |queued| queued.is_overdue(now)) {
-            late.finish(Err(Cause::NotBegunInTime.into()));
+            late.finish(Err(ConflictCause::NotStartedInTime.into()));
         }
     }
 
@@ -231,13 +231,13 @@ impl CommitLoop {
             if !queued.is_awaited() {
                 continue;
             }
-            let job_size = queued.job.size();
+            let job_size = queued.job.estimated_changes();
             let is_full = changes > 0 && changes + job_size > MAX_CHANGES_PER_TRANSACTION;
             let mut keys = queued.job.keys.iter();
             let is_stuck = keys.any(|key| self.stuck_rows.contains(*key));
             let is_forwarded = queued.job.forwarded.is_some();
             if is_stuck && is_forwarded {
-                queued.finish(Err(Cause::RowsLocked.into()));
+                queued.finish(Err(ConflictCause::RowsLocked.into()));
                 continue;
             }
             if is_full || queued.is_paused(now) || is_stuck != (filter == JobFilter::WithStuckRows)
@@ -249,7 +249,7 @@ impl CommitLoop {
                 Admission::WaitsForLease { since }
                     if is_forwarded && now >= since + FORWARDED_LEASE_TIMEOUT =>
                 {
-                    queued.finish(Err(Cause::NotBegunInTime.into()));
+                    queued.finish(Err(ConflictCause::NotStartedInTime.into()));
                 }
                 Admission::WaitsForLease { .. } => {
                     queued.job.waits.begin(Wait::Lease);
@@ -301,7 +301,7 @@ impl CommitLoop {
                     }
                 }
                 JobOutcome::KeyTaken if queued.job.forwarded.is_some() => {
-                    queued.finish(Err(Cause::RowsLocked.into()));
+                    queued.finish(Err(ConflictCause::RowsLocked.into()));
                 }
                 JobOutcome::KeyTaken => {
                     queued.pause_until(Instant::now() + TAKEN_KEY_RETRY_DELAY);
@@ -329,7 +329,10 @@ impl CommitLoop {
                 .finish_retry(&tried, &locked, Instant::now());
             self.row_waiter.wait_for_one_of(&stuck);
         } else {
-            self.runner.meters.alone.increment(locked.len() as u64);
+            self.runner
+                .meters
+                .isolated_rows
+                .increment(locked.len() as u64);
             self.stuck_rows.add(locked);
         }
     }

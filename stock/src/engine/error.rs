@@ -10,7 +10,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::unit_of_work::Rejection;
 use crate::store::StoreError;
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 
 /// Why a request failed.
 ///
@@ -62,8 +62,8 @@ pub enum RepositoryError {
     },
 }
 
-impl From<Cause> for RepositoryError {
-    fn from(cause: Cause) -> Self {
+impl From<ConflictCause> for RepositoryError {
+    fn from(cause: ConflictCause) -> Self {
         Self::Store(cause.into())
     }
 }

@@ -8,8 +8,8 @@ use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, ResidentAccess};
-use crate::domain::unit_of_work::{FullAnswer, Rejected, Rejection};
-use crate::store::conflict::Cause;
+use crate::domain::unit_of_work::{FullAnswer, Rejection, RejectionWithLine};
+use crate::store::conflict::ConflictCause;
 
 /// A request plus the context that each layer needs to run it. Other crates cannot name this type,
 /// so it is free to gain fields.
@@ -22,18 +22,18 @@ pub struct Job {
     /// The record whose lease the job needs. `None` for a job that relies on row locks alone.
     pub(crate) lease: Option<StockKey>,
     /// Set if another instance has sent the job.
-    pub(crate) forwarded: Option<Forwarded>,
+    pub(crate) forwarded: Option<ForwardingConditions>,
     pub(crate) waits: Waits,
 }
 
 /// The conditions under which a forwarded job may commit. If a condition fails, the job goes back
 /// to its sender.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Forwarded {
+pub(crate) struct ForwardingConditions {
     /// The value that the forwarding fence must have at the commit.
     pub(crate) fence: u64,
     /// The transaction must begin before this time.
-    pub(crate) until: Instant,
+    pub(crate) deadline: Instant,
 }
 
 impl Job {
@@ -62,7 +62,7 @@ impl Job {
 
     /// Estimates how many changes the job adds to a transaction. For a whole order, the exact
     /// number depends on holds that are not read yet.
-    pub(crate) fn size(&self) -> usize {
+    pub(crate) fn estimated_changes(&self) -> usize {
         let lines = self.request.changes.len() + self.request.lines().len();
         lines.max(self.keys.len())
     }
@@ -102,7 +102,7 @@ pub enum JobError {
 impl JobError {
     /// Converts a rejection into a job error. `records` are the job's records at the time of the
     /// rejection.
-    pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
+    pub(crate) fn rejected(rejected: RejectionWithLine, records: Vec<StockRecord>) -> Self {
         match rejected.rejection {
             Rejection::OrderChanged { order_id, keys } => Self::NeedsRows { order_id, keys },
             rejection => Self::Rejected {
@@ -118,7 +118,7 @@ impl JobError {
         match self {
             Self::Rejected { rejection, .. } => rejection.into(),
             Self::NeedsRows { order_id, keys } => Rejection::OrderChanged { order_id, keys }.into(),
-            Self::OtherFence(_) => Cause::RowChanged.into(),
+            Self::OtherFence(_) => ConflictCause::RowChanged.into(),
             Self::Error(error) => error,
         }
     }

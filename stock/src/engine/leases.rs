@@ -11,7 +11,7 @@ use std::time::Instant;
 use redlock::{Guard, Redlock};
 use tokio::task::JoinSet;
 
-pub(crate) use self::held::Queuing;
+pub(crate) use self::held::LeaseQueuing;
 use self::request::LeaseRequester;
 pub(super) use self::request::LeaseResponse;
 pub(super) use self::table::Admission;
@@ -19,7 +19,7 @@ use self::table::LeaseTable;
 use super::error::RepositoryError;
 use crate::domain::operation::StockKey;
 use crate::error_chain::chain;
-use crate::metrics::Meters;
+use crate::metrics::RepositoryMetrics;
 use crate::store::Store;
 
 /// A record, and the result of the request for its lease.
@@ -36,12 +36,12 @@ pub(super) struct LeaseKeeper {
 impl LeaseKeeper {
     pub(super) fn new(
         store: Arc<Store>,
-        locks: Option<(Redlock, Queuing)>,
-        meters: Meters,
+        locks: Option<(Redlock, LeaseQueuing)>,
+        meters: RepositoryMetrics,
     ) -> Self {
         let queuing = locks
             .as_ref()
-            .map_or(Queuing::BehindAll, |(_, queuing)| *queuing);
+            .map_or(LeaseQueuing::BehindAll, |(_, queuing)| *queuing);
         let requester =
             locks.map(|(redlock, queuing)| LeaseRequester::new(store, redlock, queuing));
         Self {

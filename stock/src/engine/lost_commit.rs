@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::domain::log::{Entry, LogEntry};
+use crate::domain::log::{FullEntry, LogEntry};
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
 use crate::error_chain::chain;
@@ -21,7 +21,7 @@ const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
 /// another transaction keeps that row locked, the next attempt takes the next entry.
 pub(super) async fn check_if_committed(
     store: &Store,
-    entries: &[Entry],
+    entries: &[FullEntry],
     commit_error: &StoreError,
 ) -> Option<bool> {
     let entries: Vec<_> = entries.iter().map(|entry| entry.change.clone()).collect();

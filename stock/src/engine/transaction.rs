@@ -27,14 +27,14 @@ use super::error::RepositoryError;
 use super::job::{Job, JobError, JobResult};
 use super::lost_commit::check_if_committed;
 use super::waits::Wait;
-use crate::domain::log::Entry;
+use crate::domain::log::FullEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
 use crate::domain::unit_of_work::{Changeset, UnitOfWork};
-use crate::metrics::Meters;
-use crate::store::conflict::Cause;
-use crate::store::{LockWait, Locked, Store, StoreError, Transaction};
-use crate::timing::LEASE;
+use crate::metrics::RepositoryMetrics;
+use crate::store::conflict::ConflictCause;
+use crate::store::{LockWait, LockedData, Store, StoreError, Transaction};
+use crate::timing::DEFAULT_LEASE_TTL;
 
 /// The pause before a job tries again after finding that another transaction has taken one of its
 /// unique keys.
@@ -46,7 +46,7 @@ const KEY_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long transactions keep searching after the last taken key was seen. By then, the database
 /// server has closed the frozen process's idle session.
-const KEY_SEARCH_PERIOD: Duration = LEASE.saturating_add(Duration::from_secs(1));
+const KEY_SEARCH_PERIOD: Duration = DEFAULT_LEASE_TTL.saturating_add(Duration::from_secs(1));
 
 /// The leases that a transaction writes under.
 pub(super) type Leases = HashMap<StockKey, Lease>;
@@ -77,7 +77,7 @@ impl JobOutcome {
         match self {
             Self::Finished(result) => result,
             Self::RowsLocked(_) | Self::KeyTaken | Self::NeedsLease { .. } => {
-                Err(Cause::RowsLocked.into())
+                Err(ConflictCause::RowsLocked.into())
             }
         }
     }
@@ -87,12 +87,12 @@ impl JobOutcome {
 #[derive(Debug)]
 pub(super) struct TransactionRunner {
     pub(super) store: Arc<Store>,
-    pub(super) meters: Meters,
+    pub(super) meters: RepositoryMetrics,
     stuck_keys: StuckKeys,
 }
 
 impl TransactionRunner {
-    pub(super) fn new(store: Arc<Store>, meters: Meters) -> Self {
+    pub(super) fn new(store: Arc<Store>, meters: RepositoryMetrics) -> Self {
         Self {
             store,
             meters,
@@ -147,7 +147,7 @@ struct BatchMember<'j> {
 /// Jobs that share a transaction.
 struct Batch<'a, 'j> {
     store: &'a Store,
-    meters: &'a Meters,
+    meters: &'a RepositoryMetrics,
     stuck_keys: &'a StuckKeys,
     lock_wait: LockWait,
     leases: &'a Leases,
@@ -182,15 +182,15 @@ impl Batch<'_, '_> {
                         .map(|job| outcome_unknown_error(job, &error))
                         .collect());
                 };
-                self.meters.settled.increment(1);
+                self.meters.recovered_commits.increment(1);
                 if !was_committed {
-                    return Err(Cause::CommitLost.into());
+                    return Err(ConflictCause::CommitLost.into());
                 }
             }
             Err(error) => return Err(error),
         }
         if !entries.is_empty() {
-            self.meters.batches.record(self.members.len() as f64);
+            self.meters.batch_sizes.record(self.members.len() as f64);
         }
         self.record_wait(Wait::Database);
         Ok(results)
@@ -201,7 +201,7 @@ impl Batch<'_, '_> {
     async fn lock_and_write(
         &mut self,
         transaction: &mut Transaction,
-    ) -> Result<(Vec<JobResult>, Option<Vec<Entry>>), StoreError> {
+    ) -> Result<(Vec<JobResult>, Option<Vec<FullEntry>>), StoreError> {
         self.record_wait(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
         self.record_wait(Wait::Database);
@@ -238,14 +238,14 @@ impl Batch<'_, '_> {
     ///
     /// A search that fails or takes too long is abandoned, because the transaction holds its row
     /// locks in the meantime. The unique keys still keep the data correct.
-    async fn remove_jobs_with_taken_keys(&mut self, locked: &Locked) {
+    async fn remove_jobs_with_taken_keys(&mut self, locked: &LockedData) {
         loop {
             let (_, changeset) = self.apply_in_memory(locked.clone());
             let searching = timeout(KEY_SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
             let Ok(Ok(taken)) = searching.await else {
                 return;
             };
-            if !self.remove_jobs(|job| taken.concern(&job.request).then_some(JobOutcome::KeyTaken))
+            if !self.remove_jobs(|job| taken.affects(&job.request).then_some(JobOutcome::KeyTaken))
             {
                 return;
             }
@@ -254,7 +254,7 @@ impl Batch<'_, '_> {
     }
 
     /// Applies the requests to the rows, in memory.
-    fn apply_in_memory(&self, locked: Locked) -> (Vec<JobResult>, Changeset) {
+    fn apply_in_memory(&self, locked: LockedData) -> (Vec<JobResult>, Changeset) {
         let mut work = UnitOfWork::default();
         for row in locked.rows {
             let lease = self.leases.get(&row.record.key);
@@ -274,7 +274,7 @@ impl Batch<'_, '_> {
             work.decide(&job.request)
                 .map_err(|rejected| JobError::rejected(rejected, work.current_records(&job.keys)))
         });
-        (results.collect(), work.finish())
+        (results.collect(), work.into_changeset())
     }
 
     /// Records what each job waits for from now on. The service logs these waits if a request is
@@ -358,7 +358,7 @@ mod tests {
         let start = Instant::now();
         assert!(!keys.may_exist(start));
         keys.record_conflict(start);
-        assert!(keys.may_exist(start + LEASE));
-        assert!(!keys.may_exist(start + 2 * LEASE));
+        assert!(keys.may_exist(start + DEFAULT_LEASE_TTL));
+        assert!(!keys.may_exist(start + 2 * DEFAULT_LEASE_TTL));
     }
 }

@@ -14,7 +14,7 @@ const DEFAULT_REDIS_PORT: u16 = 6379;
 
 /// What this instance knows about its own listener, from which it derives the address to advertise.
 #[derive(Debug, Clone)]
-pub(crate) struct Advertised {
+pub(crate) struct ListenerInfo {
     /// `STOCK_ADVERTISE`, if it is set.
     pub(crate) address: Option<String>,
     pub(crate) bound: SocketAddr,
@@ -22,7 +22,7 @@ pub(crate) struct Advertised {
     pub(crate) certificate: Option<String>,
 }
 
-impl Advertised {
+impl ListenerInfo {
     pub(super) async fn endpoint(&self, config: &Config) -> anyhow::Result<Endpoint> {
         let address = match &self.address {
             Some(address) => address.clone(),

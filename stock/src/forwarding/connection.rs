@@ -11,7 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::identity::Assertion;
 use super::member::Member;
-use super::wire::{HELLO, JOBS, MAX_MESSAGE};
+use super::wire::{HELLO_PATH, JOBS_PATH, MAX_MESSAGE_BYTES};
 use crate::pinned_tls;
 use crate::store::instances::Endpoint;
 
@@ -45,7 +45,9 @@ impl Connection {
         };
         let challenge = &hex::encode(rand::random::<[u8; 16]>());
         connection.credential = member.identity.sign(Assertion::Hello { writer, challenge });
-        let proof = connection.post(HELLO, challenge.clone().into()).await?;
+        let proof = connection
+            .post(HELLO_PATH, challenge.clone().into())
+            .await?;
         let proof = String::from_utf8_lossy(&proof);
         ensure!(
             Assertion::Proof { challenge }.signer(&proof) == Some(writer),
@@ -75,7 +77,7 @@ impl Connection {
 
     /// Sends a list of jobs, and returns the list of replies.
     pub(super) async fn exchange(&mut self, message: Vec<u8>) -> anyhow::Result<Bytes> {
-        self.post(JOBS, message).await
+        self.post(JOBS_PATH, message).await
     }
 
     async fn post(&mut self, path: &str, body: Vec<u8>) -> anyhow::Result<Bytes> {
@@ -87,7 +89,7 @@ impl Connection {
         let response = self.http.send_request(request).await?;
         let status = response.status();
         ensure!(status.is_success(), "{path} returned status {status}");
-        let body = to_bytes(Body::new(response.into_body()), MAX_MESSAGE).await;
+        let body = to_bytes(Body::new(response.into_body()), MAX_MESSAGE_BYTES).await;
         body.context("the response was cut off")
     }
 }

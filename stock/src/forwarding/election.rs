@@ -25,10 +25,10 @@ use super::peer::Peer;
 use crate::domain::code::Code;
 use crate::engine::{JobError, JobResult};
 use crate::error_chain::chain;
-use crate::metrics::Counted;
+use crate::metrics::GaugeIncrement;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
-use crate::timing::{ELECTION_INTERVAL, RESIGNATION};
+use crate::timing::{ELECTION_INTERVAL, RESIGNATION_PERIOD};
 
 /// After this long without a request for a busy record, the writer releases its lease, and any
 /// other instance forgets who the writer is.
@@ -148,7 +148,7 @@ impl Election {
             }
         };
         tracing::debug!("this instance is the writer");
-        let writer_gauge = Counted::new(gauge!("stock_is_writer"));
+        let writer_gauge = GaugeIncrement::new(gauge!("stock_is_writer"));
         *self.writer.write() = Writer::ThisInstance;
         let has_resigned = tokio::select! {
             () = resignation => !member.is_leaving(),
@@ -160,7 +160,7 @@ impl Election {
         drop(writer_gauge);
         drop(lease);
         if has_resigned {
-            sleep(RESIGNATION).await;
+            sleep(RESIGNATION_PERIOD).await;
         }
     }
 

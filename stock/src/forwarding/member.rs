@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, SetOnce};
 
-use super::advertise::Advertised;
+use super::advertise::ListenerInfo;
 use super::identity::Identity;
 use crate::instance::Config;
 use crate::store::Store;
@@ -33,7 +33,7 @@ pub(super) struct Member {
 impl Member {
     /// Creates a member with a new key pair. Returns `None` if the system's random number generator
     /// fails.
-    pub(super) fn new(store: Arc<Store>, advertised: &Advertised) -> Option<Self> {
+    pub(super) fn new(store: Arc<Store>, advertised: &ListenerInfo) -> Option<Self> {
         Some(Self {
             identity: Identity::new()?,
             store,
@@ -59,7 +59,7 @@ impl Member {
     }
 
     /// Registers this instance in the database, and renews its row periodically. Never returns.
-    pub(super) async fn stay_registered(&self, advertised: Advertised, config: Config) {
+    pub(super) async fn stay_registered(&self, advertised: ListenerInfo, config: Config) {
         let mut has_failed = false;
         loop {
             match self.register(&advertised, &config).await {
@@ -84,7 +84,7 @@ impl Member {
         }
     }
 
-    async fn register(&self, advertised: &Advertised, config: &Config) -> anyhow::Result<()> {
+    async fn register(&self, advertised: &ListenerInfo, config: &Config) -> anyhow::Result<()> {
         let endpoint = advertised.endpoint(config).await?;
         let name = self.identity.name();
         Ok(self.store.register_instance(name, &endpoint).await?)

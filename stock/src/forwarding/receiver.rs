@@ -16,7 +16,7 @@ use super::election::Election;
 use super::identity::Assertion;
 use super::member::Member;
 use super::wire::{Reply, WireJob};
-use crate::engine::{Forwarded, Job};
+use crate::engine::{ForwardingConditions, Job};
 use crate::repository::StockRepository;
 
 /// How long a verified credential is accepted before it is checked against the database again.
@@ -52,7 +52,7 @@ impl Receiver {
 
     /// Signs the caller's challenge, which proves this instance's identity. Returns `None` unless a
     /// registered instance has signed `credential` for this instance and this challenge.
-    pub(crate) async fn hello(&self, credential: &str, challenge: &str) -> Option<String> {
+    pub(crate) async fn sign_challenge(&self, credential: &str, challenge: &str) -> Option<String> {
         let identity = &self.member.identity;
         let writer = identity.name();
         let hello = Assertion::Hello { writer, challenge };
@@ -61,7 +61,7 @@ impl Receiver {
     }
 
     /// Whether the caller with this credential may forward.
-    pub(crate) async fn admits(&self, credential: &str) -> bool {
+    pub(crate) async fn is_authorized(&self, credential: &str) -> bool {
         if self.credentials.contains_key(credential) {
             return true;
         }
@@ -82,7 +82,7 @@ impl Receiver {
         matches!(self.member.store.find_instance(name).await, Ok(Some(_)))
     }
 
-    /// Runs the jobs of an [admitted](Self::admits) caller, and returns the replies.
+    /// Runs the jobs of an [authorized](Self::is_authorized) caller, and returns the replies.
     pub(crate) async fn run(&self, message: &[u8]) -> serde_json::Result<Vec<u8>> {
         let jobs: Vec<WireJob> = serde_json::from_slice(message)?;
         self.received.increment(jobs.len() as u64);
@@ -108,9 +108,9 @@ impl Receiver {
 /// Converts a received job. Returns `None` if the job is invalid.
 fn parse_job(sent: WireJob) -> Option<Job> {
     let mut job = Job::new(sent.request.parse()?);
-    job.forwarded = Some(Forwarded {
+    job.forwarded = Some(ForwardingConditions {
         fence: sent.fence,
-        until: Instant::now().checked_add(Duration::from_millis(sent.millis))?,
+        deadline: Instant::now().checked_add(Duration::from_millis(sent.millis))?,
     });
     Some(job)
 }

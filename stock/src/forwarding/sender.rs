@@ -14,10 +14,10 @@ use crate::domain::operation::StockKey;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::{Job, JobError, JobResult, Wait};
-use crate::repository::{BoxFuture, RepositoryError, StockRepository, public_view};
+use crate::repository::{BoxFuture, RepositoryError, StockRepository, into_public_result};
 use crate::store::Store;
-use crate::store::conflict::Cause;
-use crate::timing::FORWARDED_QUEUE_WAIT;
+use crate::store::conflict::ConflictCause;
+use crate::timing::FORWARDED_QUEUE_TIMEOUT;
 
 /// A repository that forwards the jobs for busy records to the writer.
 #[derive(Debug)]
@@ -73,14 +73,14 @@ impl Sender {
     async fn forward(&self, job: &Job, writer: &Peer) -> Option<JobResult> {
         let fence = self.fence.value();
         let left = self.request_timeout.saturating_sub(job.arrived.elapsed());
-        let wait = left.min(FORWARDED_QUEUE_WAIT);
+        let wait = left.min(FORWARDED_QUEUE_TIMEOUT);
         let forwarded = WireJob {
             fence,
             millis: u64::try_from(wait.as_millis()).unwrap_or_default(),
             request: WireRequest::of(&job.request),
         };
         job.waits.begin(Wait::Writer);
-        let result = match writer.send(forwarded, job.size()).await {
+        let result = match writer.send(forwarded, job.estimated_changes()).await {
             Delivery::Unsent | Delivery::Replied(Reply::Returned) => return None,
             Delivery::Replied(Reply::OtherFence(value)) => {
                 self.fence.set_value(value);
@@ -115,7 +115,7 @@ impl Sender {
             }
             Err(JobError::Error(RepositoryError::Store(source))) => source,
             Err(JobError::Error(RepositoryError::OutcomeUnknown { source, .. })) => source,
-            Err(JobError::Error(_)) => Cause::NotBegunInTime.into(),
+            Err(JobError::Error(_)) => ConflictCause::NotStartedInTime.into(),
             decided => return decided,
         };
         Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
@@ -141,7 +141,7 @@ impl StockRepository for Sender {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(self.route(Job::new(request))))
+        Box::pin(into_public_result(self.route(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

@@ -21,17 +21,17 @@ use crate::domain::unit_of_work::{Answer, FullAnswer, Rejection};
 use crate::engine::{JobError, JobResult};
 
 /// The prefix of all paths between instances. These paths need no API token.
-pub(crate) const PREFIX: &str = "/internal/";
+pub(crate) const INTERNAL_PATH_PREFIX: &str = "/internal/";
 
 /// The path at which an instance proves its identity. The body is a challenge.
-pub(crate) const HELLO: &str = "/internal/v3/hello";
+pub(crate) const HELLO_PATH: &str = "/internal/v3/hello";
 
 /// The path that accepts a list of jobs.
-pub(crate) const JOBS: &str = "/internal/v3/jobs";
+pub(crate) const JOBS_PATH: &str = "/internal/v3/jobs";
 
 /// The size limit of a message, in bytes. The largest message that a sender makes is about half as
 /// large.
-pub(crate) const MAX_MESSAGE: usize = 4 << 20;
+pub(crate) const MAX_MESSAGE_BYTES: usize = 4 << 20;
 
 /// A variant and a warehouse.
 pub(super) type WireKey = [u64; 2];

@@ -16,7 +16,7 @@ use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
 use crate::repository::StockRepository;
 use crate::store::Store;
-use crate::store::feed::Head;
+use crate::store::feed::FeedHead;
 
 /// How often to advance the head of the change feed.
 const FEED_HEAD_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ impl BackgroundJobs {
     /// Runs the jobs until the task is aborted.
     pub(super) fn start(self) -> JoinHandle<()> {
         let store = self.repository.store().clone();
-        let setbacks = store.setbacks();
+        let setbacks = store.subscribe_to_data_loss();
         let expiry = HoldExpiry::new(self.repository.clone());
         tokio::spawn(async move {
             if !self.is_prepared {
@@ -93,7 +93,7 @@ impl BackgroundJobs {
 /// Keeps the stored head of the change feed up to date. This saves the first consumer from reading
 /// a long stretch of the log, and detects lost changes even when the feed has no consumers.
 async fn advance_feed_head(store: &Store) {
-    let mut head = Head::default();
+    let mut head = FeedHead::default();
     while store.has_log_gaps() {
         sleep(FEED_HEAD_INTERVAL).await;
         match store.feed_head(&head).await {

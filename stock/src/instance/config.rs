@@ -6,7 +6,7 @@ use std::time::Duration;
 use redlock::{Redlock, RestartGuard};
 
 use crate::domain::operation::StockKey;
-use crate::engine::Queuing;
+use crate::engine::LeaseQueuing;
 use crate::redis_address::RedisAddress;
 use crate::settings::{LEASE, RepositoryKind, Secret, Settings, SettingsError};
 use crate::store::DatabaseUrl;
@@ -32,11 +32,11 @@ pub(crate) struct Config {
     pub(crate) retention: Option<Duration>,
     pub(crate) request_timeout: Duration,
     /// `BehindAll` for programs that use `Inventory`.
-    pub(crate) queuing: Queuing,
+    pub(crate) queuing: LeaseQueuing,
     /// False for a command that leaves the background jobs to the instances of the service.
     pub(crate) has_background_jobs: bool,
     /// True for a command that changes nothing.
-    pub(crate) only_reads: bool,
+    pub(crate) is_read_only: bool,
 }
 
 /// The purpose of an instance.
@@ -90,16 +90,16 @@ impl Default for Config {
             cache_warm: Vec::new(),
             retention: None,
             request_timeout: Duration::from_secs(30),
-            queuing: Queuing::BehindPrograms,
+            queuing: LeaseQueuing::BehindPrograms,
             has_background_jobs: true,
-            only_reads: false,
+            is_read_only: false,
         }
     }
 }
 
 impl Config {
     /// Parses the settings, and checks those that depend on each other.
-    pub(crate) fn of(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
+    pub(crate) fn from_settings(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
         let database = settings.database()?;
         let nodes = settings.nodes()?;
         let locks = if nodes.is_empty() {
@@ -122,9 +122,9 @@ impl Config {
             cache_warm: settings.cache_warm.clone(),
             retention: settings.retention,
             request_timeout: settings.request_timeout,
-            queuing: Queuing::BehindPrograms,
+            queuing: LeaseQueuing::BehindPrograms,
             has_background_jobs: true,
-            only_reads: false,
+            is_read_only: false,
         };
         if config.lacks_redis() {
             return Err(missing_redis_error());
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn the_default_library_config_equals_the_default_service_settings() {
         let settings = Settings::from_variables(&[]).unwrap();
-        let parsed = Config::of(&settings, Mode::Service).unwrap();
+        let parsed = Config::from_settings(&settings, Mode::Service).unwrap();
         assert_eq!(format!("{parsed:?}"), format!("{:?}", Config::default()));
     }
 }

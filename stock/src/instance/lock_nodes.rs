@@ -106,7 +106,7 @@ impl Locks {
 
     /// Builds a separate lock manager for each node, for health checks, so that a slow node delays
     /// only its own check.
-    pub(crate) fn probes(&self, node_timeout: Duration) -> Vec<Redlock> {
+    pub(crate) fn node_probes(&self, node_timeout: Duration) -> Vec<Redlock> {
         let builder = || self.lease.builder().node_timeout(node_timeout);
         let builder = || builder().restart_guard(RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
@@ -173,8 +173,8 @@ fn scheme_ends_with(url: &str, suffix: &str) -> bool {
 }
 
 /// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they
-/// may differ. The compared value includes a lease time. It is always [`LEASE`], so that instances
-/// with different values of `STOCK_LOCK_TTL` still match.
+/// may differ. The compared value includes a lease time. It is always [`DEFAULT_LEASE_TTL`], so
+/// that instances with different values of `STOCK_LOCK_TTL` still match.
 pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
         return LockNodes::new(["in-process"], LEASE);

@@ -34,7 +34,7 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
         return Ok(());
     }
     warn_if_not_durable(store, database).await;
-    if config.redis.is_none() && !config.only_reads {
+    if config.redis.is_none() && !config.is_read_only {
         warn_of_unused_cache(store, database).await;
     } else if config.has_background_jobs {
         note_shared_cache(store).await;

@@ -7,7 +7,7 @@ use parking_lot::RwLock;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::{Job, JobResult};
-use crate::repository::{BoxFuture, RepositoryError, StockRepository, public_view};
+use crate::repository::{BoxFuture, RepositoryError, StockRepository, into_public_result};
 use crate::store::Store;
 
 /// Passes jobs to the sender of a running service, and otherwise to the local repository.
@@ -37,7 +37,7 @@ impl StockRepository for Router {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(self.run(Job::new(request))))
+        Box::pin(into_public_result(self.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

@@ -106,7 +106,7 @@ impl InventoryBuilder {
             (_, None) => LockSource::None,
         };
         let config = Config {
-            queuing: crate::engine::Queuing::BehindAll,
+            queuing: crate::engine::LeaseQueuing::BehindAll,
             database,
             locks,
             repository: self.repository.unwrap_or_default(),

@@ -22,8 +22,8 @@ use crate::domain::code::Code;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
-use crate::store::conflict::Cause;
-use crate::store::{Creation, NewRow, StoreError};
+use crate::store::conflict::ConflictCause;
+use crate::store::{Creation, NewRecordRow, StoreError};
 
 /// The range from which new SKUs get their variant ids. The ids have eleven digits, which
 /// spreadsheets still display unchanged.
@@ -88,7 +88,7 @@ impl Inventory {
 
     /// Creates a single record by its ids, and caches it. Can be retried like
     /// [`create_all`](Self::create_all).
-    pub(crate) async fn put(
+    pub(crate) async fn create_by_key(
         &self,
         key: StockKey,
         product_id: Id,
@@ -183,7 +183,7 @@ impl Inventory {
             .flat_map(|line| [line.variant_id, line.product_id]);
         let is_named = named.flatten().any(|id| ids.contains(&id.get()));
         if is_named || self.store().uses_ids(&ids).await? {
-            return Err(StoreError::from(Cause::CreatedMeanwhile).into());
+            return Err(StoreError::from(ConflictCause::CreatedMeanwhile).into());
         }
         Ok(ids)
     }
@@ -200,7 +200,7 @@ impl Inventory {
             .iter()
             .filter(|(_, line, record)| differs(line, record));
         let changed: Vec<_> = changed.map(|(_, _, record)| record.id).collect();
-        let initial_stocks = self.first_stocks(&changed).await?;
+        let initial_stocks = self.initial_stocks(&changed).await?;
         for &(index, line, record) in retries {
             // The record exists, and its stock may have changed since it was created. So compare
             // the line with the record's initial stock, from the log. If that log entry was pruned,
@@ -266,10 +266,10 @@ fn distinct_rows(
     lines: &[CheckedLine],
     keys: &[StockKey],
     products: &VariantProducts,
-) -> Result<BTreeMap<StockKey, NewRow>, Error> {
+) -> Result<BTreeMap<StockKey, NewRecordRow>, Error> {
     let mut rows = BTreeMap::new();
     for (index, (line, &key)) in lines.iter().zip(keys).enumerate() {
-        let row = NewRow {
+        let row = NewRecordRow {
             key,
             product_id: line
                 .product_id

@@ -158,7 +158,7 @@ impl Error {
 
     /// Returns the text that is appended to the message, such as what happened to the order's
     /// units.
-    pub(crate) fn history(&self) -> Option<&str> {
+    pub(crate) fn explanation(&self) -> Option<&str> {
         self.explanation.as_deref()
     }
 
@@ -223,7 +223,7 @@ impl fmt::Display for Error {
         if let Some(line) = self.line {
             write!(f, "line {line}: ")?;
         }
-        match self.history() {
+        match self.explanation() {
             Some(explanation) => write!(f, "{}; {explanation}", self.kind),
             None => self.kind.fmt(f),
         }

@@ -96,7 +96,7 @@ impl Line {
         }
         line.keep = self.keep.map(Quantity::new).transpose()?;
         line.limit = self.limit.map(Quantity::new).transpose()?;
-        line.change()?;
+        line.to_lock_change()?;
         Ok(line)
     }
 }

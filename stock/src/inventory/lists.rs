@@ -12,8 +12,8 @@ use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{MAX_SKU, Sku, WithSku};
-use crate::store::feed::{ChangeCursor, Head};
-use crate::store::{Filter, Page, PageSize, PrefixSearch, Search};
+use crate::store::feed::{ChangeCursor, FeedHead};
+use crate::store::{Filter, Page, PageSize, PrefixSearch, RecordSearch};
 
 /// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -123,7 +123,7 @@ impl Inventory {
                     .await;
             }
         };
-        let search = Search {
+        let search = RecordSearch {
             filter: &filter,
             warehouse_id,
             until: Some(self.search_deadline()),
@@ -223,13 +223,15 @@ impl Inventory {
     ) -> Result<Page<WithSku<Hold>>, Error> {
         let order_id = OrderId::new(order_id)?;
         let warehouse_id = warehouse_id.map(Id::new).transpose()?;
-        let page = self.store().holds_in(&order_id, warehouse_id, cursor, size);
+        let page = self
+            .store()
+            .holds_in_warehouse(&order_id, warehouse_id, cursor, size);
         let page = self.read_from_database(WriteBackScope::All, page).await?;
         self.page_with_skus(page, |hold| hold.key).await
     }
 
     /// Returns how far consumers can read the log. `earlier` is the result of the previous call.
-    pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, Error> {
+    pub(crate) async fn feed_head(&self, earlier: &FeedHead) -> Result<FeedHead, Error> {
         Ok(self.store().feed_head(earlier).await?)
     }
 
@@ -238,7 +240,7 @@ impl Inventory {
     pub(crate) async fn changes(
         &self,
         after: &ChangeCursor,
-        head: &Head,
+        head: &FeedHead,
     ) -> Result<Option<ChangePage>, Error> {
         let changes = self.store().changes(after, head);
         let Some(changes) = self

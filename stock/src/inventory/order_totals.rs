@@ -1,7 +1,7 @@
 //! The sums of an order's units, as responses and errors report them.
 
 use crate::domain::hold::Held;
-use crate::domain::hold_row::{HoldRow, Totals};
+use crate::domain::hold_row::{HoldRow, HoldTotals};
 use crate::domain::operation::StockKey;
 
 /// What has become of all units of an order. The five totals are `None` once an older version has
@@ -32,7 +32,7 @@ impl OrderTotals {
                 .iter()
                 .fold(0, |sum, row| units(row.hold.held).saturating_add(sum))
         };
-        let total = |units: fn(Totals) -> u64| {
+        let total = |units: fn(HoldTotals) -> u64| {
             holds
                 .iter()
                 .try_fold(0, |sum, row| Some(units(row.totals?).saturating_add(sum)))

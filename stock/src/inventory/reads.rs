@@ -16,7 +16,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::RequestId;
 use crate::domain::sku::WithSku;
-use crate::store::feed::Changes;
+use crate::store::feed::FeedPage;
 use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 
 /// Which pending orders must be written back to the database before a read. An order for a resident
@@ -100,8 +100,8 @@ impl Inventory {
 
     /// Returns the initial stock of each record, by record id. Omits records whose log has been
     /// pruned.
-    pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, Error> {
-        Ok(self.store().first_stocks(ids).await?)
+    pub(crate) async fn initial_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, Error> {
+        Ok(self.store().initial_stocks(ids).await?)
     }
 
     /// Waits until the database has all orders that Redis has accepted for resident records.
@@ -155,7 +155,7 @@ impl<T: NoteVersions> NoteVersions for Page<T> {
     }
 }
 
-impl NoteVersions for Option<Changes> {
+impl NoteVersions for Option<FeedPage> {
     fn note_versions(&self, cache: &Cached) {
         if let Some(changes) = self {
             changes.entries.note_versions(cache);

@@ -8,7 +8,7 @@ use super::order_totals::OrderTotals;
 use super::reads::WriteBackScope;
 use crate::domain::code::Code;
 use crate::domain::hold::Hold;
-use crate::domain::hold_row::history;
+use crate::domain::hold_row::describe_history;
 use crate::domain::log::LogEntry;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, RequestId};
@@ -87,7 +87,7 @@ impl Inventory {
         match Box::pin(self.store().all_holds(order_id)).await {
             Ok(Some(holds)) => error
                 .with_totals(OrderTotals::of(&holds))
-                .with_explanation(history(&holds)),
+                .with_explanation(describe_history(&holds)),
             Ok(None) => error,
             Err(read_error) => read_error.into(),
         }
@@ -137,7 +137,7 @@ impl Inventory {
         let holds = entries.into_iter().filter_map(key_of_hold).collect();
         Ok(Some(EarlierAnswer {
             records: self.with_skus(records, |record| record.key).await?,
-            holds: self.present_holds(holds).await?,
+            holds: self.current_holds(holds).await?,
         }))
     }
 
@@ -158,7 +158,7 @@ impl Inventory {
 
     /// Returns the current state of these holds, including closed ones. Each hold is identified by
     /// its record id and order id.
-    pub(crate) async fn present_holds(
+    pub(crate) async fn current_holds(
         &self,
         mut wanted: Vec<(u64, OrderId)>,
     ) -> Result<Vec<WithSku<Hold>>, Error> {

@@ -156,7 +156,10 @@ impl Inventory {
     /// Like [`skus_of`](Self::skus_of), for the response to a change. It also caches the absence of
     /// a SKU, which saves a query per response. As a result, a SKU that another instance assigns
     /// may be missing for up to five minutes.
-    pub(crate) async fn skus_to_show(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
+    pub(crate) async fn skus_for_response(
+        &self,
+        variant_ids: &[Id],
+    ) -> Result<HashMap<Id, Sku>, Error> {
         let invalidations = self.sku_invalidation_count();
         let (mut found, missing) = self.skus.skus.look_up(variant_ids, invalidations);
         let (_, unknown) = self.skus.without_sku.look_up(&missing, invalidations);

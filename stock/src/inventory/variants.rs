@@ -8,7 +8,7 @@ use super::error::{Error, ErrorKind};
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::sku::Sku;
-use crate::store::Binding;
+use crate::store::SkuBinding;
 
 /// The reason written to the log for each record that moves to another product.
 const REGROUP_LOG_REASON: &str = "regrouped";
@@ -31,7 +31,7 @@ impl Inventory {
     }
 
     /// Like [`rename_sku`](Self::rename_sku), and also returns the variant.
-    pub(crate) async fn rename(&self, from: &str, to: &str) -> Result<Binding, Error> {
+    pub(crate) async fn rename(&self, from: &str, to: &str) -> Result<SkuBinding, Error> {
         let from = Sku::new(from)?;
         let to = Sku::new(to)?;
         let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to)).await;
@@ -40,7 +40,7 @@ impl Inventory {
         renamed
     }
 
-    async fn try_to_rename(&self, from: &Sku, to: &Sku) -> Result<Binding, Error> {
+    async fn try_to_rename(&self, from: &Sku, to: &Sku) -> Result<SkuBinding, Error> {
         let both = [from.clone(), to.clone()];
         let stored = self.store().bindings_of_skus(&both).await?;
         let Some(present) = stored.get(from) else {
@@ -62,7 +62,7 @@ impl Inventory {
             return Ok(present.clone());
         }
         self.store().rename(present, to).await?;
-        Ok(Binding {
+        Ok(SkuBinding {
             sku: to.clone(),
             variant_id: present.variant_id,
         })

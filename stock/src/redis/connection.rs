@@ -75,7 +75,7 @@ impl Connection {
 
     /// Warns if the records in this Redis belong to another database. If no database is recorded in
     /// Redis yet, records this one.
-    pub(crate) async fn compare_database(&mut self, database: &str) {
+    pub(crate) async fn warn_of_other_database(&mut self, database: &str) {
         // Strip the user from the database's address, because instances may log in to the same
         // database as different users.
         let database = database.rsplit('@').next().unwrap_or_default();
@@ -161,15 +161,19 @@ fn strip_command_arguments(error: RedisError) -> RedisError {
 
 /// Tracks the failures since a Redis last worked, for backoff and to avoid repeating warnings.
 #[derive(Debug, Default)]
-pub(crate) struct Failures {
+pub(crate) struct ReconnectBackoff {
     count: u32,
     causes: HashSet<String>,
 }
 
-impl Failures {
+impl ReconnectBackoff {
     /// Logs each cause once. Returns how long to wait before the next attempt, so that a server
     /// that rejects its clients is not flooded with login attempts.
-    pub(crate) fn add(&mut self, redis: &ConnectionInfo, error: &RedisError) -> Duration {
+    pub(crate) fn record_failure(
+        &mut self,
+        redis: &ConnectionInfo,
+        error: &RedisError,
+    ) -> Duration {
         if self.causes.insert(error.to_string()) {
             tracing::warn!(address = %redis.addr(), error = %chain(error), "Redis cannot be used");
         }
@@ -188,11 +192,13 @@ mod tests {
     #[test]
     fn the_redis_reconnect_delay_grows_with_each_failure_up_to_a_limit() {
         let (mut failures, error) = (
-            Failures::default(),
+            ReconnectBackoff::default(),
             (ErrorKind::AuthenticationFailed, "no").into(),
         );
         let redis = "redis://redis".into_connection_info().unwrap();
-        let pauses: Vec<_> = (0..20).map(|_| failures.add(&redis, &error)).collect();
+        let pauses: Vec<_> = (0..20)
+            .map(|_| failures.record_failure(&redis, &error))
+            .collect();
         assert!(pauses[0] < Duration::from_millis(101), "{pauses:?}");
         assert!(
             pauses[..6]

@@ -10,7 +10,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 
 /// The fields of a record, in the order in which they are read.
-pub(crate) const FIELDS: [&str; 7] = [
+pub(crate) const RECORD_FIELDS: [&str; 7] = [
     "id",
     "product_id",
     "stock",
@@ -32,11 +32,11 @@ pub(crate) fn fields(record: &StockRecord) -> [(&'static str, u64); 7] {
         levels.reserved(),
         record.version,
     ];
-    std::array::from_fn(|n| (FIELDS[n], values[n]))
+    std::array::from_fn(|n| (RECORD_FIELDS[n], values[n]))
 }
 
-/// Reads the values of [`FIELDS`]. `None` if one is missing or the levels do not add up.
-pub(crate) fn record(key: StockKey, values: &[Value]) -> Option<StockRecord> {
+/// Reads the values of [`RECORD_FIELDS`]. `None` if one is missing or the levels do not add up.
+pub(crate) fn parse_record(key: StockKey, values: &[Value]) -> Option<StockRecord> {
     let numbers: Result<Vec<u64>, _> = values.iter().map(redis::from_redis_value_ref).collect();
     let [id, product, stock, available, locked, reserved, version] =
         numbers.ok()?.try_into().ok()?;
@@ -52,7 +52,7 @@ pub(crate) fn record(key: StockKey, values: &[Value]) -> Option<StockRecord> {
 
 /// The channel for messages between instances that use this database number. Redis shares channels
 /// across all database numbers, so the name includes the number unless it is 0.
-pub(crate) fn channel(db: i64) -> String {
+pub(crate) fn channel_name(db: i64) -> String {
     if db == 0 {
         "product_stock:changed".to_owned()
     } else {
@@ -62,16 +62,16 @@ pub(crate) fn channel(db: i64) -> String {
 
 /// A message to the other instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Hint {
+pub(crate) enum CacheMessage {
     /// A record has this version now.
     Changed(StockKey, u64),
     /// A change of the record has an unknown outcome.
-    Doubtful(StockKey),
+    OutcomeUnknown(StockKey),
     /// The cache was cleared, which started a new generation.
     Cleared,
 }
 
-impl Hint {
+impl CacheMessage {
     /// Parses the output of [`Display`](fmt::Display).
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text == "cleared" {
@@ -81,19 +81,19 @@ impl Hint {
         let (variant, warehouse) = place.split_once(':')?;
         let key = StockKey::new(variant.parse().ok()?, warehouse.parse().ok()?).ok()?;
         match version {
-            "-" => Some(Self::Doubtful(key)),
+            "-" => Some(Self::OutcomeUnknown(key)),
             version => Some(Self::Changed(key, version.parse().ok()?)),
         }
     }
 }
 
-impl fmt::Display for Hint {
+impl fmt::Display for CacheMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Changed(key, version) => {
                 write!(f, "{}:{}:{version}", key.variant_id, key.warehouse_id)
             }
-            Self::Doubtful(key) => write!(f, "{}:{}:-", key.variant_id, key.warehouse_id),
+            Self::OutcomeUnknown(key) => write!(f, "{}:{}:-", key.variant_id, key.warehouse_id),
             Self::Cleared => f.write_str("cleared"),
         }
     }
@@ -118,11 +118,11 @@ mod tests {
             version: 12,
         };
         let mut hash = fields(&written).map(|(_, value)| field(&value.to_string()));
-        assert_eq!(record(stock, &hash), Some(written));
+        assert_eq!(parse_record(stock, &hash), Some(written));
 
         hash[2] = field("7");
         assert_eq!(
-            record(stock, &hash),
+            parse_record(stock, &hash),
             None,
             "levels that do not add up are refused"
         );
@@ -132,14 +132,14 @@ mod tests {
             vec![field("1"); 6],
             vec![field("x"); 7],
         ] {
-            assert_eq!(record(stock, &nothing), None, "{nothing:?}");
+            assert_eq!(parse_record(stock, &nothing), None, "{nothing:?}");
         }
     }
 
     #[test]
     fn each_redis_database_number_has_its_own_invalidation_channel() {
         assert_eq!(
-            (channel(0), channel(1)),
+            (channel_name(0), channel_name(1)),
             (
                 "product_stock:changed".into(),
                 "product_stock:changed:1".into()
@@ -151,14 +151,14 @@ mod tests {
     fn cache_invalidation_messages_round_trip_and_malformed_ones_are_rejected() {
         let stock = StockKey::new(42, 7).unwrap();
         for hint in [
-            Hint::Changed(stock, 12),
-            Hint::Doubtful(stock),
-            Hint::Cleared,
+            CacheMessage::Changed(stock, 12),
+            CacheMessage::OutcomeUnknown(stock),
+            CacheMessage::Cleared,
         ] {
-            assert_eq!(Hint::parse(&hint.to_string()), Some(hint));
+            assert_eq!(CacheMessage::parse(&hint.to_string()), Some(hint));
         }
         for nonsense in ["", "1", "1:2", "a:b:c", "1:2:x"] {
-            assert_eq!(Hint::parse(nonsense), None, "{nonsense}");
+            assert_eq!(CacheMessage::parse(nonsense), None, "{nonsense}");
         }
     }
 }

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use redlock::Redlock;
 
-use super::{BoxFuture, RepositoryError, StockRepository, public_view};
+use super::{BoxFuture, RepositoryError, StockRepository, into_public_result};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Engine, Job, JobResult, Queuing, TransactionMode};
+use crate::engine::{Engine, Job, JobResult, LeaseQueuing, TransactionMode};
 use crate::store::Store;
 
 /// Group commit under leases.
@@ -33,11 +33,11 @@ impl Redlocked {
     /// Outside of a tokio runtime.
     #[must_use]
     pub fn new(store: Arc<Store>, redlock: Redlock) -> Self {
-        Self::with_locks(store, Some((redlock, Queuing::BehindAll)))
+        Self::with_locks(store, Some((redlock, LeaseQueuing::BehindAll)))
     }
 
     /// Without a lock manager, requests share transactions and take no leases.
-    pub(crate) fn with_locks(store: Arc<Store>, locks: Option<(Redlock, Queuing)>) -> Self {
+    pub(crate) fn with_locks(store: Arc<Store>, locks: Option<(Redlock, LeaseQueuing)>) -> Self {
         let engine = Engine::new(store, TransactionMode::Shared { locks });
         Self { engine }
     }
@@ -67,7 +67,7 @@ impl StockRepository for Redlocked {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(self.engine.run(Job::new(request))))
+        Box::pin(into_public_result(self.engine.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

@@ -56,7 +56,7 @@ use self::redis::{NewOrder, ResidentRedis, TakeResult};
 use self::request_ids::IdUse;
 use self::residence::ResidenceCache;
 use self::sync::SyncTask;
-use super::{BoxFuture, Redlocked, StockRepository, public_view};
+use super::{BoxFuture, Redlocked, StockRepository, into_public_result};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId};
@@ -233,7 +233,7 @@ impl StockRepository for Resident {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(self.run(Job::new(request))))
+        Box::pin(into_public_result(self.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

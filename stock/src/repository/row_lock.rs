@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::{BoxFuture, RepositoryError, StockRepository, public_view};
+use super::{BoxFuture, RepositoryError, StockRepository, into_public_result};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::{Engine, Job, JobResult, TransactionMode};
@@ -34,7 +34,7 @@ impl StockRepository for RowLock {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(public_view(self.engine.run(Job::new(request))))
+        Box::pin(into_public_result(self.engine.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

@@ -23,7 +23,7 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository: &R,
     order: OrderRequest,
 ) -> JobResult {
-    let request = order.request()?;
+    let request = order.to_request()?;
     if request.order_kind() != Some(&OrderKind::Lock { customer: None }) {
         // A request such as a payment must see all units that its order or customer holds. Some may
         // be locked only in Redis so far, in any record. So first write all waiting orders to the
@@ -33,7 +33,7 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     let store = repository.store();
     let job_with = |keys: &[StockKey]| {
         let mut request = request.clone();
-        request.lock_also(keys);
+        request.add_rows_to_lock(keys);
         Job::new(request)
     };
     let mut job = job_with(&likely_rows(store, &request).await?);
@@ -47,7 +47,7 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
                 // `likely_rows` guesses the default warehouse for a line that names none. Note
                 // whether the order has units in other warehouses, so that the client's retry looks
                 // its records up instead.
-                let holds = Box::pin(store.holds_for(&request))
+                let holds = Box::pin(store.holds_for_request(&request))
                     .await
                     .unwrap_or_default();
                 remember_other_warehouses(store, holds.iter().map(|row| &row.hold.key));
@@ -73,7 +73,7 @@ async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, 
     if let Some(keys) = rows_from_lines(store, order.kind.lines()) {
         return Ok(keys);
     }
-    let holds = Box::pin(store.holds_for(request)).await?;
+    let holds = Box::pin(store.holds_for_request(request)).await?;
     Ok(rows_of_holds(order, &Vec::from_iter(&holds)))
 }
 
@@ -89,7 +89,7 @@ fn rows_from_lines(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     let keys: Vec<_> = lines.iter().flat_map(named).collect();
     let first = keys.first()?;
     let lacks_warehouse = lines.iter().any(|line| line.warehouse_ids.is_empty());
-    if lacks_warehouse && store.has_holds_elsewhere.load(Ordering::Relaxed) {
+    if lacks_warehouse && store.has_holds_in_other_warehouses.load(Ordering::Relaxed) {
         return None;
     }
     let is_one_record = keys.iter().all(|key| key == first);
@@ -117,6 +117,8 @@ fn remember_other_warehouses<'a>(store: &Store, keys: impl IntoIterator<Item = &
         .into_iter()
         .any(|key| key.warehouse_id != Id::default())
     {
-        store.has_holds_elsewhere.store(true, Ordering::Relaxed);
+        store
+            .has_holds_in_other_warehouses
+            .store(true, Ordering::Relaxed);
     }
 }

@@ -177,7 +177,7 @@ impl AppState {
         id: RequestId,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
-        failpoint::leak();
+        failpoint::leak_if_planted();
         let requests = self.room.requests.clone();
         let started = Instant::now();
         let work = work.inspect(move |answer| {

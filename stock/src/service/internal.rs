@@ -18,8 +18,8 @@ const MAX_CHALLENGE_BYTES: usize = 64;
 
 pub(super) fn router() -> Router<App> {
     Router::new()
-        .route(forwarding::HELLO, post(handle_hello))
-        .route(forwarding::JOBS, post(handle_jobs))
+        .route(forwarding::HELLO_PATH, post(handle_hello))
+        .route(forwarding::JOBS_PATH, post(handle_jobs))
 }
 
 async fn handle_hello(
@@ -30,7 +30,10 @@ async fn handle_hello(
     let (forwarding, credential) = forwarding_and_credential(&app, &headers)?;
     let challenge = read_body(&app, body, MAX_CHALLENGE_BYTES).await?;
     let challenge = String::from_utf8_lossy(&challenge);
-    let proof = forwarding.receiver.hello(credential, &challenge).await;
+    let proof = forwarding
+        .receiver
+        .sign_challenge(credential, &challenge)
+        .await;
     proof.ok_or_else(not_an_instance_problem)
 }
 
@@ -40,10 +43,10 @@ async fn handle_jobs(
     body: Body,
 ) -> Result<Vec<u8>, Problem> {
     let (forwarding, credential) = forwarding_and_credential(&app, &headers)?;
-    if !forwarding.receiver.admits(credential).await {
+    if !forwarding.receiver.is_authorized(credential).await {
         return Err(not_an_instance_problem());
     }
-    let message = read_body(&app, body, forwarding::MAX_MESSAGE).await?;
+    let message = read_body(&app, body, forwarding::MAX_MESSAGE_BYTES).await?;
     let replies = forwarding.receiver.run(&message).await;
     replies.map_err(|_| Problem::new(Code::INVALID_JSON, "failed to decode the forwarded message"))
 }

@@ -290,7 +290,7 @@ impl From<Error> for Problem {
         };
         problem.body.available = error.available();
         problem.body.order = error.order().map(Totals::from);
-        if let Some(history) = error.history() {
+        if let Some(history) = error.explanation() {
             problem.body.detail = format!("{}; {history}", problem.body.detail);
         }
         match error.line() {

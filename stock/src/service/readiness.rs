@@ -17,7 +17,7 @@ use crate::error_chain::chain;
 use crate::instance::{Instance, LockSource};
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
-use crate::store::grants::{FOR_BACKGROUND, FOR_ORDERS};
+use crate::store::grants::{GRANTS_FOR_BACKGROUND_TASKS, GRANTS_FOR_ORDERS};
 
 /// The timeout for checking the database and the lock nodes. Orchestrators allow one second for a
 /// health check.
@@ -109,7 +109,7 @@ async fn check_parts(instance: &Instance) -> ReadinessReport {
         let schema = instance.store().check_migrations().await;
         // Check the grants even if the schema check has failed, because a missing grant may be the
         // cause.
-        let grants = instance.store().missing_grants(FOR_ORDERS).await;
+        let grants = instance.store().missing_grants(GRANTS_FOR_ORDERS).await;
         // If the query for the database privileges fails, assume that none is missing. A server
         // that has reached its limit of prepared statements rejects that query, but can still
         // process orders.
@@ -174,7 +174,7 @@ async fn check_writes(instance: &Instance) -> Option<Fault> {
 async fn check_background_grants(instance: &Instance) -> Option<Fault> {
     let missing = timeout(
         CHECK_TIMEOUT,
-        instance.store().missing_grants(FOR_BACKGROUND),
+        instance.store().missing_grants(GRANTS_FOR_BACKGROUND_TASKS),
     );
     Fault::from_missing_grants(&missing.await.ok()?.ok()?, FaultImpact::Limited)
 }

@@ -74,7 +74,7 @@ impl Tokens {
     }
 
     /// Whether `text` looks as if it contains a `SCOPE:TOKEN` entry.
-    pub(crate) fn may_be_in(text: &str) -> bool {
+    pub(crate) fn may_appear_in(text: &str) -> bool {
         let mut scopes = Scope::value_variants().iter();
         scopes.any(|scope| text.contains(&format!("{scope}:")))
     }

@@ -1,7 +1,7 @@
 //! The two round trips before a COMMIT: one locks rows and reads what requests need, the other
 //! writes their changes.
 
-use super::conflict::Cause;
+use super::conflict::ConflictCause;
 use super::customers::{self, CustomerSearch};
 use super::db::row::Row;
 use super::db::statement::{Statement, sorted_distinct};
@@ -11,7 +11,7 @@ use super::records::{self, LockWait};
 use super::{StoreError, Transaction, facts, holds, log};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::Entry;
+use crate::domain::log::FullEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::Request;
@@ -19,7 +19,7 @@ use crate::domain::unit_of_work::Changeset;
 
 /// What a transaction has to lock and read.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Needs<'a> {
+pub(crate) struct TransactionNeeds<'a> {
     /// The rows to lock, sorted.
     pub(crate) keys: &'a [StockKey],
     pub(crate) wait: LockWait,
@@ -30,7 +30,7 @@ pub(crate) struct Needs<'a> {
 
 /// The locked rows, and the other data that a transaction reads to decide its requests.
 #[derive(Debug, Clone)]
-pub(crate) struct Locked {
+pub(crate) struct LockedData {
     pub(crate) rows: Vec<StockRow>,
     /// A hold can appear twice: the later entry is newer. The holds of records that are not locked
     /// may change at any time.
@@ -38,7 +38,7 @@ pub(crate) struct Locked {
     pub(crate) customer_rows: Vec<CustomerRow>,
     /// The log entries of requests that were applied earlier, which identify retries. They are
     /// grouped by request, and in order within each request.
-    pub(crate) logged: Vec<Entry>,
+    pub(crate) logged: Vec<FullEntry>,
     /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it
     /// again.
     pub(crate) fence: u64,
@@ -56,9 +56,9 @@ impl Transaction {
     /// previous lock holder committed during the wait.
     pub(crate) async fn lock_and_read(
         &mut self,
-        needs: Needs<'_>,
-    ) -> Result<Option<Locked>, StoreError> {
-        let Needs {
+        needs: TransactionNeeds<'_>,
+    ) -> Result<Option<LockedData>, StoreError> {
+        let TransactionNeeds {
             keys,
             wait,
             requests,
@@ -115,7 +115,7 @@ impl Transaction {
             let mut customer_rows = parse_rows(&customers, customers::parse_customer_row)?;
             customer_rows.extend(parse_rows(&revisions, customers::parse_customer_row)?);
             if !customer_search.widen(&holds, &customer_rows) && !lacks_holds {
-                return Ok(Some(Locked {
+                return Ok(Some(LockedData {
                     rows: locked_rows,
                     holds,
                     customer_rows,
@@ -149,7 +149,7 @@ impl Transaction {
         statements.extend(holds::writes::statements_for(&changeset.holds));
         match self.execute_all(statements).await {
             Err(error) if has_customers && error.is_unique_violation() => {
-                Err(Cause::RowChanged.into())
+                Err(ConflictCause::RowChanged.into())
             }
             saved => saved,
         }

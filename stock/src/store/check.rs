@@ -25,7 +25,7 @@ const MAX_RECORDS_PER_PASS: usize = 200_000;
 
 /// What a check reports while it runs.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum CheckEvent {
     /// A pass has read `records` records, and expects about `entries` log entries for them.
     Comparing { records: u64, entries: u64 },
     /// Another `rows` rows of a table were read.
@@ -42,7 +42,7 @@ pub(crate) enum Event {
 
 /// What a check has read, and how many records differ.
 #[derive(Debug, Default)]
-pub(crate) struct Summary {
+pub(crate) struct CheckSummary {
     pub(crate) records: u64,
     pub(crate) entries: u64,
     pub(crate) open_holds: u64,
@@ -52,16 +52,16 @@ pub(crate) struct Summary {
 /// Checks the tables of this version or of an older one. Stops if `report` fails.
 pub(crate) async fn check(
     store: &Store,
-    report: impl FnMut(Event) -> anyhow::Result<()>,
-) -> anyhow::Result<Summary> {
+    report: impl FnMut(CheckEvent) -> anyhow::Result<()>,
+) -> anyhow::Result<CheckSummary> {
     check_in_passes(store, MAX_RECORDS_PER_PASS, report).await
 }
 
 async fn check_in_passes(
     store: &Store,
     records_per_pass: usize,
-    report: impl FnMut(Event) -> anyhow::Result<()>,
-) -> anyhow::Result<Summary> {
+    report: impl FnMut(CheckEvent) -> anyhow::Result<()>,
+) -> anyhow::Result<CheckSummary> {
     let schema = store.schema_version().await?;
     ensure!(schema > 0, "the database has no tables of stock");
     let snapshot = match Snapshot::open(store, schema).await {
@@ -72,7 +72,7 @@ async fn check_in_passes(
     };
     let mut check = Checker {
         snapshot,
-        summary: Summary::default(),
+        summary: CheckSummary::default(),
         report,
     };
     let mut next = Some(TallyWindow::new(records_per_pass));
@@ -87,15 +87,15 @@ async fn check_in_passes(
 
 struct Checker<R> {
     snapshot: Snapshot,
-    summary: Summary,
+    summary: CheckSummary,
     report: R,
 }
 
-impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
+impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
     async fn fill_window(&mut self, window: &mut TallyWindow) -> anyhow::Result<()> {
         self.scan_table(&RECORDS_TABLE, window).await?;
         let expected = window.tallies().map(Tally::expected_entries);
-        (self.report)(Event::Comparing {
+        (self.report)(CheckEvent::Comparing {
             records: window.tallies().count() as u64,
             entries: expected.fold(0, u64::saturating_add),
         })?;
@@ -116,7 +116,7 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
                 window.add(row);
             }
             let what = table.what;
-            (self.report)(Event::Read { what, rows })?;
+            (self.report)(CheckEvent::Read { what, rows })?;
             next = page.next;
         }
         Ok(())
@@ -131,7 +131,7 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
             if !differences.is_empty() {
                 self.summary.differing += 1;
                 let variant = self.snapshot.read_variant(tally.key.variant_id).await?;
-                (self.report)(Event::Differs {
+                (self.report)(CheckEvent::Differs {
                     variant,
                     warehouse_id: tally.key.warehouse_id,
                     differences,
@@ -147,7 +147,7 @@ impl<R: FnMut(Event) -> anyhow::Result<()>> Checker<R> {
             let page = self.snapshot.variants_with_several_products(start).await?;
             for (variant_id, ids) in page.items {
                 let variant = self.snapshot.read_variant(variant_id).await?;
-                (self.report)(Event::SeveralProducts { variant, ids })?;
+                (self.report)(CheckEvent::SeveralProducts { variant, ids })?;
             }
             next = page.next;
         }
@@ -237,8 +237,8 @@ mod tests {
             let mut named = Vec::new();
             let summary = check_in_passes(&store, records_per_pass, |event| {
                 match event {
-                    Event::Comparing { .. } => passes += 1,
-                    Event::Differs { variant, .. } => named.push(variant.id),
+                    CheckEvent::Comparing { .. } => passes += 1,
+                    CheckEvent::Differs { variant, .. } => named.push(variant.id),
                     _ => {}
                 }
                 Ok(())

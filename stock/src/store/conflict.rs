@@ -6,7 +6,7 @@ use super::error::StoreError;
 
 /// The source of a [`StoreError::Conflict`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Cause {
+pub(crate) enum ConflictCause {
     #[error("another writer has changed a row since it was read")]
     RowChanged,
     #[error("a row that existed a moment ago is missing")]
@@ -14,7 +14,7 @@ pub(crate) enum Cause {
     #[error("other writers are holding locks on the request's rows")]
     RowsLocked,
     #[error("the request timed out waiting for its lease or its row locks")]
-    NotBegunInTime,
+    NotStartedInTime,
     #[error("another writer has created one of the records or SKUs, or has taken one of the ids")]
     CreatedMeanwhile,
     #[error("a lease ended before the commit")]
@@ -27,8 +27,8 @@ pub(crate) enum Cause {
     IdInUse,
 }
 
-impl From<Cause> for StoreError {
-    fn from(cause: Cause) -> Self {
+impl From<ConflictCause> for StoreError {
+    fn from(cause: ConflictCause) -> Self {
         // `Conflict` can only carry an sqlx error, so wrap the text in one. Use `InvalidArgument`,
         // because only that variant displays its text unchanged.
         let source = sqlx::Error::InvalidArgument(cause.to_string());

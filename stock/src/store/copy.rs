@@ -37,7 +37,7 @@ const COUNT_REMOVED_ENTRIES: &str =
 
 /// What a copy reports while it runs.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Progress<'a> {
+pub(crate) enum CopyProgress<'a> {
     /// The rows of an earlier, unfinished copy are being deleted.
     Clearing,
     /// Copying is about to start, for a total of `rows` rows.
@@ -72,13 +72,13 @@ impl RowsDigest {
 pub(crate) async fn copy(
     file: &Path,
     store: &Store,
-    report: &mut impl FnMut(Progress<'_>),
+    report: &mut impl FnMut(CopyProgress<'_>),
 ) -> anyhow::Result<u64> {
     let tables = tables::tables_to_copy().await?;
     let source = Source::open(file).await?;
     let target = Target::new(store);
     if target.take_over().await? {
-        report(Progress::Clearing);
+        report(CopyProgress::Clearing);
         target.delete_unfinished_copy(&tables).await?;
     }
     target.prepare(&tables).await?;
@@ -94,17 +94,17 @@ async fn copy_and_verify(
     tables: &[CopiedTable],
     mut source: Source,
     target: &Target<'_>,
-    report: &mut impl FnMut(Progress<'_>),
+    report: &mut impl FnMut(CopyProgress<'_>),
 ) -> anyhow::Result<u64> {
     let rows = source.count_rows(tables).await?;
-    report(Progress::Copying { rows });
+    report(CopyProgress::Copying { rows });
     let mut digests = Vec::new();
     for table in tables {
         let copied = copy_table(table, &mut source, target, report).await;
         digests.push(copied.with_context(|| table.name.clone())?);
     }
     copy_feed_state(&mut source, target).await?;
-    report(Progress::Comparing { rows });
+    report(CopyProgress::Comparing { rows });
     for (table, written) in tables.iter().zip(digests) {
         let compared = compare_table(table, written, target, report).await;
         compared.with_context(|| table.name.clone())?;
@@ -117,7 +117,7 @@ async fn copy_table(
     table: &CopiedTable,
     source: &mut Source,
     target: &Target<'_>,
-    report: &mut impl FnMut(Progress<'_>),
+    report: &mut impl FnMut(CopyProgress<'_>),
 ) -> anyhow::Result<RowsDigest> {
     let last_row_id = source.last_row_id(&table.name).await?;
     let mut digest = RowsDigest::default();
@@ -127,12 +127,12 @@ async fn copy_table(
         target.insert(table, &batch).await?;
         digest.add(&batch);
         let rows = batch.len() as u64;
-        report(Progress::Advanced { rows });
+        report(CopyProgress::Advanced { rows });
     }
     if last_row_id > 0 {
         target.set_auto_increment_above(table, last_row_id).await?;
     }
-    report(Progress::Copied {
+    report(CopyProgress::Copied {
         table: &table.name,
         rows: digest.rows,
     });
@@ -144,14 +144,14 @@ async fn compare_table(
     table: &CopiedTable,
     written: RowsDigest,
     target: &Target<'_>,
-    report: &mut impl FnMut(Progress<'_>),
+    report: &mut impl FnMut(CopyProgress<'_>),
 ) -> anyhow::Result<()> {
     let mut found = RowsDigest::default();
     let mut batch = target.rows_after(table, None).await?;
     while let Some(last) = batch.last() {
         found.add(&batch);
         let rows = batch.len() as u64;
-        report(Progress::Advanced { rows });
+        report(CopyProgress::Advanced { rows });
         batch = target.rows_after(table, Some(last)).await?;
     }
     ensure!(

@@ -1,8 +1,8 @@
 //! Creates records with their SKUs and their first log entries, all or nothing.
 
-use super::conflict::Cause;
-use super::records::writes::{self, NewRow};
-use super::skus::{self, Binding};
+use super::conflict::ConflictCause;
+use super::records::writes::{self, NewRecordRow};
+use super::skus::{self, SkuBinding};
 use super::{Creation, Store, StoreError, Transaction};
 use crate::domain::levels::StockLevels;
 use crate::domain::log::LogEntry;
@@ -21,13 +21,15 @@ impl Store {
         if let Some(row) = self.read(key).await? {
             return Ok(Creation::Existing(row.record));
         }
-        let row = NewRow {
+        let row = NewRecordRow {
             key,
             product_id,
             stock,
         };
         match self.insert(&[], &[row]).await {
-            Ok(mut records) => Ok(Creation::Created(records.pop().ok_or(Cause::RowMissing)?)),
+            Ok(mut records) => Ok(Creation::Created(
+                records.pop().ok_or(ConflictCause::RowMissing)?,
+            )),
             // Return the existing record after a conflict, because another writer may have created
             // it first.
             Err(error @ StoreError::Conflict(_)) => {
@@ -44,8 +46,8 @@ impl Store {
     /// Both lists must be sorted, so that concurrent creators take their locks in the same order.
     pub(crate) async fn insert(
         &self,
-        bindings: &[Binding],
-        rows: &[NewRow],
+        bindings: &[SkuBinding],
+        rows: &[NewRecordRow],
     ) -> Result<Vec<StockRecord>, StoreError> {
         if bindings.is_empty() && rows.is_empty() {
             return Ok(Vec::new());
@@ -56,7 +58,7 @@ impl Store {
             Err(error) => {
                 transaction.rollback().await;
                 if error.is_unique_violation() {
-                    return Err(Cause::CreatedMeanwhile.into());
+                    return Err(ConflictCause::CreatedMeanwhile.into());
                 }
                 return Err(error);
             }
@@ -92,8 +94,8 @@ impl Store {
 impl Transaction {
     async fn insert(
         &mut self,
-        bindings: &[Binding],
-        rows: &[NewRow],
+        bindings: &[SkuBinding],
+        rows: &[NewRecordRow],
     ) -> Result<Vec<StockRecord>, StoreError> {
         let mut statements = Vec::from_iter(skus::insert(bindings));
         statements.extend(writes::insert(rows));
@@ -106,7 +108,7 @@ impl Transaction {
         let keys: Vec<_> = rows.iter().map(|row| row.key).collect();
         let inserted = self.read_rows(&keys).await?;
         if inserted.len() != rows.len() {
-            return Err(Cause::RowMissing.into());
+            return Err(ConflictCause::RowMissing.into());
         }
         let records: Vec<_> = inserted.into_iter().map(|row| row.record).collect();
         let entries: Vec<_> = records.iter().map(creation_entry).map(Into::into).collect();

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use super::StoreError;
 use super::db::row::Row;
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
-use crate::domain::customer::{Check, CustomerRow};
+use crate::domain::customer::{CustomerRow, LimitCheck};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::request::{Customer, OrderId, OrderKind, Request};
 
@@ -94,7 +94,7 @@ impl<'a> CustomerSearch<'a> {
             .iter()
             .filter_map(|request| request.order.as_ref());
         let replaced = orders.filter(|order| matches!(order.kind, OrderKind::Replace { .. }));
-        let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.of_revisions()));
+        let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.cart_revisions_id()));
         let rows = names.iter().map(|name| [Hex(name.as_str())]);
         (!names.is_empty()).then(|| Statement::new(&LOCK_ROWS_OF_ORDERS, []).bind_rows(rows))
     }
@@ -122,7 +122,7 @@ impl<'a> CustomerSearch<'a> {
         let with_customer = || holds.iter().filter(|row| row.customer.is_some());
         if with_customer().next().is_some() {
             let mut changes = self.requests.iter().flat_map(|request| &request.changes);
-            let has_expiry = changes.any(|change| change.ended_at.is_some());
+            let has_expiry = changes.any(|change| change.expired_at.is_some());
             let order_of = |row: &'_ HoldRow| row.hold.order_id.clone();
             let bound: BTreeSet<_> = with_customer().map(order_of).collect();
             let lost = with_customer().filter(|row| has_expiry || row.has_losses());
@@ -134,7 +134,7 @@ impl<'a> CustomerSearch<'a> {
             {
                 let id = &order.order_id;
                 let may_be_late = order.is_payment_of_lines() && lost.contains(id);
-                if may_be_late || (order.kind.has_changes() && bound.contains(id)) {
+                if may_be_late || (order.kind.has_own_changes() && bound.contains(id)) {
                     self.orders.insert(id);
                 }
             }
@@ -173,8 +173,9 @@ pub(super) fn insert(rows: &[CustomerRow]) -> Option<Statement<'_>> {
 
 /// A statement that removes the rows of these orders.
 pub(super) fn delete<'a>(orders: impl Iterator<Item = &'a OrderId>) -> Statement<'static> {
-    let names =
-        Vec::from_iter(orders.flat_map(|order_id| [order_id.clone(), order_id.of_revisions()]));
+    let names = Vec::from_iter(
+        orders.flat_map(|order_id| [order_id.clone(), order_id.cart_revisions_id()]),
+    );
     Statement::new(&DELETE_ROWS_OF_ORDERS, [])
         .bind_rows(names.iter().map(|name| [Hex(name.as_str())]))
 }
@@ -191,17 +192,17 @@ fn row_values(row: &CustomerRow) -> Vec<Value<'_>> {
 }
 
 pub(super) fn parse_customer_row(row: &Row) -> Result<CustomerRow, StoreError> {
-    let check = |turn| -> Result<Check, StoreError> {
-        Ok(Check {
+    let check = |turn| -> Result<LimitCheck, StoreError> {
+        Ok(LimitCheck {
             turn,
             product_id: row.id("product_id")?,
             limit: row.unsigned("most")?,
         })
     };
     Ok(CustomerRow {
-        order_id: OrderId::stored(row.string("order_id")?),
+        order_id: OrderId::new_unchecked(row.string("order_id")?),
         position: row.unsigned("position")?,
-        customer: Customer::stored(row.string("customer")?),
+        customer: Customer::new_unchecked(row.string("customer")?),
         check: row.optional_unsigned("turn")?.map(check).transpose()?,
     })
 }

@@ -38,7 +38,7 @@ const SELECT_SQLITE_LOG_BOUNDS: Sql = Sql::portable(
 
 /// How far consumers can read the log.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Head {
+pub(crate) struct FeedHead {
     /// Each of these numbers has an entry on disk, had one, or will never have one.
     pub(crate) decided: ChangeCursor,
     /// The numbers of the entries that were deleted, or may have been.
@@ -47,16 +47,16 @@ pub(crate) struct Head {
     newest: u64,
 }
 
-impl Head {
+impl FeedHead {
     /// Whether the log has reached this cursor's newest number.
-    pub(crate) fn knows(&self, cursor: &ChangeCursor) -> bool {
+    pub(crate) fn has_reached(&self, cursor: &ChangeCursor) -> bool {
         cursor.newest() <= self.newest
     }
 }
 
 /// Log entries after a cursor, and the next cursor.
 #[derive(Debug)]
-pub(crate) struct Changes {
+pub(crate) struct FeedPage {
     /// Sorted by number, which also puts each record's entries in version order.
     pub(crate) entries: Vec<NotedEntry>,
     pub(crate) next: ChangeCursor,
@@ -71,7 +71,7 @@ impl Store {
 
     /// Returns the current head. Pass a previous result (or the default) as `earlier`, which saves
     /// a commit if nothing has changed since.
-    pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
+    pub(crate) async fn feed_head(&self, earlier: &FeedHead) -> Result<FeedHead, StoreError> {
         // Use one connection for all steps, so that the call fails if the server restarts between a
         // read and the commit.
         let mut session = self.reads.session().await?;
@@ -84,7 +84,7 @@ impl Store {
     }
 
     /// Returns the head as the database has it, without moving it.
-    async fn stored_head(&self, session: &mut Session) -> Result<Head, StoreError> {
+    async fn stored_head(&self, session: &mut Session) -> Result<FeedHead, StoreError> {
         if self.has_log_gaps() {
             head::read(session).await
         } else {
@@ -97,12 +97,12 @@ impl Store {
     pub(crate) async fn changes(
         &self,
         after: &ChangeCursor,
-        head: &Head,
-    ) -> Result<Option<Changes>, StoreError> {
+        head: &FeedHead,
+    ) -> Result<Option<FeedPage>, StoreError> {
         if !after.covers(&head.pruned) {
             return Ok(None);
         }
-        let mut changes = Changes {
+        let mut changes = FeedPage {
             entries: Vec::new(),
             next: after.union(&head.decided),
         };
@@ -149,14 +149,14 @@ async fn read_page(
     Ok(entries)
 }
 
-async fn read_sqlite_head(session: &mut Session) -> Result<Head, StoreError> {
+async fn read_sqlite_head(session: &mut Session) -> Result<FeedHead, StoreError> {
     let ends = session
         .fetch_one(Statement::new(&SELECT_SQLITE_LOG_BOUNDS, []))
         .await?;
     let newest = ends.unsigned("newest")?;
     let oldest = ends.optional_unsigned("oldest")?.unwrap_or(newest + 1);
     let skipped = ChangeCursor::from_numbers(ends.optional_unsigned("skipped")?.as_slice());
-    Ok(Head {
+    Ok(FeedHead {
         decided: ChangeCursor::all(newest),
         pruned: ChangeCursor::all(oldest.saturating_sub(1)).union(&skipped),
         newest,

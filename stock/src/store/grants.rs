@@ -10,7 +10,7 @@ use self::Privilege::{Delete, Insert, Select, Update};
 use super::{DatabaseUrl, Store, StoreError};
 
 /// The privileges without which orders or probes fail.
-pub(crate) const FOR_ORDERS: &[Grant] = &[
+pub(crate) const GRANTS_FOR_ORDERS: &[Grant] = &[
     grant_on("_sqlx_migrations", "version", &[Select]),
     grant_on("stock_skus", "sku", &[Select]),
     grant_on("stock_former_skus", "sku", &[Select]),
@@ -25,7 +25,7 @@ pub(crate) const FOR_ORDERS: &[Grant] = &[
 ///
 /// The privileges to create records, rename SKUs and prune are in neither list, because an operator
 /// may withhold them on purpose.
-pub(crate) const FOR_BACKGROUND: &[Grant] = &[
+pub(crate) const GRANTS_FOR_BACKGROUND_TASKS: &[Grant] = &[
     grant_on("stock_feed", "name", &[Select, Insert, Update]),
     grant_on("stock_facts", "name", &[Select, Insert, Update, Delete]),
     grant_on(

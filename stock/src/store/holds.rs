@@ -45,7 +45,7 @@ use super::db::row::{Row, damaged_column};
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::{Page, PageSize, Store, StoreError, Transaction};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
-use crate::domain::hold_row::{HoldRow, Totals};
+use crate::domain::hold_row::{HoldRow, HoldTotals};
 use crate::domain::request::{Customer, OrderId};
 
 const SELECT_HOLDS_BY_RECORD_AND_ORDER: Sql = select_holds!(
@@ -164,7 +164,7 @@ fn parse_hold(row: &Row) -> Result<Hold, StoreError> {
         .find(|state| state.name() == name);
     Ok(Hold {
         id: Some(row.row_id()?),
-        order_id: OrderId::stored(row.string("order_id")?),
+        order_id: OrderId::new_unchecked(row.string("order_id")?),
         stock_id: row.unsigned("stock_id")?,
         key: row.key()?,
         held: parse_held(row)?,
@@ -201,15 +201,17 @@ pub(super) fn parse_hold_row(row: &Row) -> Result<HoldRow, StoreError> {
     Ok(HoldRow {
         hold,
         product_id: row.id("product_id")?,
-        customer: row.optional_string("customer")?.map(Customer::stored),
+        customer: row
+            .optional_string("customer")?
+            .map(Customer::new_unchecked),
         totals: is_counted.then(|| parse_totals(row)).transpose()?,
         ordered: row.unsigned("ordered")?.max(held),
         is_placed: row.unsigned("placed")? != 0,
     })
 }
 
-fn parse_totals(row: &Row) -> Result<Totals, StoreError> {
-    Ok(Totals {
+fn parse_totals(row: &Row) -> Result<HoldTotals, StoreError> {
+    Ok(HoldTotals {
         shipped: row.unsigned("shipped")?,
         cancelled: row.unsigned("cancelled")?,
         refunded: row.unsigned("refunded")?,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use super::conflict::Cause;
+use super::conflict::ConflictCause;
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError};
@@ -68,7 +68,7 @@ impl Store {
         self.execute(bind_lock_nodes(&INSERT_LOCK_NODES_IF_MISSING, mine))
             .await?;
         let agreed = self.agreed_lock_nodes().await?;
-        agreed.ok_or_else(|| Cause::RowMissing.into())
+        agreed.ok_or_else(|| ConflictCause::RowMissing.into())
     }
 
     /// Replaces the lock nodes that the instances on this database have agreed on.

@@ -18,7 +18,7 @@ use super::db::row::{Row, damaged_column};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold_row::LostLine;
-use crate::domain::log::{Entry, LogEntry};
+use crate::domain::log::{FullEntry, LogEntry};
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
@@ -110,7 +110,7 @@ impl Transaction {
     }
 
     /// Returns the statements that add these entries. The caller runs them in this transaction.
-    pub(super) fn append_to_log<'a>(&mut self, entries: &'a [Entry]) -> Vec<Statement<'a>> {
+    pub(super) fn append_to_log<'a>(&mut self, entries: &'a [FullEntry]) -> Vec<Statement<'a>> {
         if let Some(entry) = entries.last() {
             self.session.identify_commit_by((&entry.change).into());
         }
@@ -137,27 +137,29 @@ pub(super) fn select_by_requests(ids: &[RequestId]) -> Statement<'_> {
 }
 
 /// Sorts entries by request, and those of a request in the order of its changes.
-pub(super) fn sorted_by_request(mut entries: Vec<Entry>) -> Vec<Entry> {
+pub(super) fn sorted_by_request(mut entries: Vec<FullEntry>) -> Vec<FullEntry> {
     entries.sort_unstable_by_key(|entry| (entry.change.request_id.clone(), entry.change.position));
     entries
 }
 
-fn without_notes(entries: Vec<Entry>) -> Vec<LogEntry> {
+fn without_notes(entries: Vec<FullEntry>) -> Vec<LogEntry> {
     let entries = sorted_by_request(entries).into_iter();
     entries.map(|entry| entry.change).collect()
 }
 
-pub(super) fn parse_entry(row: &Row) -> Result<Entry, StoreError> {
+pub(super) fn parse_entry(row: &Row) -> Result<FullEntry, StoreError> {
     let note = Note {
-        reason: row.optional_string("reason")?.map(Reason::stored),
-        reference: row.optional_string("reference")?.map(Reference::stored),
+        reason: row.optional_string("reason")?.map(Reason::new_unchecked),
+        reference: row
+            .optional_string("reference")?
+            .map(Reference::new_unchecked),
         asked: row.optional_string("asked")?,
     };
     let lost_lines = row.optional_string("lost_lines")?.map(|json| {
         let lines = parse_lost_lines(&json);
         lines.ok_or_else(|| damaged_column("lost_lines", &json))
     });
-    Ok(Entry {
+    Ok(FullEntry {
         change: parse_change(row)?,
         note,
         lost_lines: lost_lines.transpose()?.unwrap_or_default(),
@@ -190,10 +192,10 @@ fn parse_change(row: &Row) -> Result<LogEntry, StoreError> {
     Ok(LogEntry {
         stock_id: row.unsigned("stock_id")?,
         key: row.key()?,
-        request_id: RequestId::stored(row.string("request_id")?),
+        request_id: RequestId::new_unchecked(row.string("request_id")?),
         position: u32::try_from(row.unsigned("position")?)
             .map_err(|error| damaged_column("position", &error))?,
-        order_id: row.optional_string("order_id")?.map(OrderId::stored),
+        order_id: row.optional_string("order_id")?.map(OrderId::new_unchecked),
         expires_in: expires_in.map_err(|error| damaged_column("expires_in", &error))?,
         action: action
             .parse()
@@ -217,8 +219,8 @@ fn parse_change(row: &Row) -> Result<LogEntry, StoreError> {
     })
 }
 
-fn entry_values(entry: &Entry) -> Vec<Value<'_>> {
-    let Entry {
+fn entry_values(entry: &FullEntry) -> Vec<Value<'_>> {
+    let FullEntry {
         change,
         note,
         lost_lines,

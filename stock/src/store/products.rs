@@ -7,11 +7,11 @@ mod limits;
 
 use std::collections::HashMap;
 
-use super::conflict::Cause;
+use super::conflict::ConflictCause;
 use super::db::statement::{Sql, Statement};
 use super::records::writes;
 use super::{Store, StoreError, Transaction};
-use crate::domain::log::{Entry, LogEntry};
+use crate::domain::log::{FullEntry, LogEntry};
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
@@ -48,7 +48,7 @@ impl Store {
             // customers. A duplicate key means that a simultaneous order has inserted such a row
             // first. Report a conflict, so that the caller retries.
             if error.is_unique_violation() {
-                return Err(Cause::RowChanged.into());
+                return Err(ConflictCause::RowChanged.into());
             }
             return Err(error);
         }
@@ -82,7 +82,7 @@ impl Transaction {
 }
 
 /// NOTE: this must not be a plain reset, which would say that the stock was counted.
-fn regroup_entry(record: &StockRecord, reason: &Reason) -> Entry {
+fn regroup_entry(record: &StockRecord, reason: &Reason) -> FullEntry {
     let units = |units| Quantity::new(units).expect("no level is larger than a quantity");
     let removal = Change::remove(record.key, units(0)).reason(reason.clone());
     let change = LogEntry {
@@ -99,8 +99,8 @@ fn regroup_entry(record: &StockRecord, reason: &Reason) -> Entry {
         fence: None,
         version: record.version,
     };
-    Entry {
-        note: removal.note_in(None),
+    FullEntry {
+        note: removal.note_with_fingerprint(None),
         ..change.into()
     }
 }

@@ -7,7 +7,7 @@ use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::PruningLedger;
-use super::feed::{ChangeCursor, Head};
+use super::feed::{ChangeCursor, FeedHead};
 use super::records::writes::update_pruned_versions;
 use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;
@@ -69,7 +69,7 @@ impl Store {
     /// Entries are always removed from the start of the log, so a record's remaining log has no
     /// gaps, even if the clock was changed.
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
-        let head = self.feed_head(&Head::default()).await?.decided;
+        let head = self.feed_head(&FeedHead::default()).await?.decided;
         let mut session = self.transactions.session().await?.begin().await?;
         // The change feed must know which log ids were pruned. On MySQL, a missing id may also just
         // be unused, so record the pruned ids in `PruningLedger`. SQLite uses every id, so all ids

@@ -38,7 +38,7 @@ macro_rules! select_by_keys {
 mod lists;
 pub(super) mod writes;
 
-pub(crate) use self::lists::{PrefixSearch, Search};
+pub(crate) use self::lists::{PrefixSearch, RecordSearch};
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement, sorted_distinct};
 use super::{MAX_PAGE, PageSize, Store, StoreError, Transaction};
@@ -97,7 +97,7 @@ impl Store {
 
     /// Returns the rows of those records that exist, in the order of `keys`. Concurrent callers
     /// share one query.
-    pub(crate) async fn read_together(
+    pub(crate) async fn read_with_shared_query(
         &self,
         keys: &[StockKey],
     ) -> Result<Vec<StockRow>, StoreError> {

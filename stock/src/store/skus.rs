@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 
-use super::conflict::Cause;
+use super::conflict::ConflictCause;
 use super::db::row::Row;
 use super::db::statement::{Hex, Sql, Statement, sorted_distinct, unhex};
 use super::{Store, StoreError, Transaction};
@@ -66,7 +66,7 @@ const SELECT_ANY_FORMER_SKU: Sql = Sql {
 
 /// A SKU and its variant.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Binding {
+pub(crate) struct SkuBinding {
     pub(crate) sku: Sku,
     pub(crate) variant_id: Id,
 }
@@ -76,7 +76,7 @@ impl Store {
     pub(crate) async fn bindings_of_skus(
         &self,
         skus: &[Sku],
-    ) -> Result<HashMap<Sku, Binding>, StoreError> {
+    ) -> Result<HashMap<Sku, SkuBinding>, StoreError> {
         if skus.is_empty() {
             return Ok(HashMap::new());
         }
@@ -91,7 +91,7 @@ impl Store {
     async fn read_bindings_of_skus(
         &self,
         skus: Vec<Sku>,
-    ) -> Result<HashMap<Sku, Binding>, StoreError> {
+    ) -> Result<HashMap<Sku, SkuBinding>, StoreError> {
         let skus = sorted_distinct(skus.iter())
             .into_iter()
             .map(|sku| [Hex(sku.as_str())]);
@@ -107,7 +107,7 @@ impl Store {
     pub(crate) async fn bindings_of_variants(
         &self,
         variant_ids: &[Id],
-    ) -> Result<Vec<Binding>, StoreError> {
+    ) -> Result<Vec<SkuBinding>, StoreError> {
         if variant_ids.is_empty() {
             return Ok(Vec::new());
         }
@@ -124,21 +124,21 @@ impl Store {
 
     /// Gives a variant a new SKU. Fails with [`StoreError::Conflict`] if `present` is outdated, or
     /// another variant has or had that SKU.
-    pub(crate) async fn rename(&self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
+    pub(crate) async fn rename(&self, present: &SkuBinding, to: &Sku) -> Result<(), StoreError> {
         let mut transaction = self.begin().await?;
         let Err(error) = transaction.rename(present, to).await else {
             return transaction.commit().await;
         };
         transaction.rollback().await;
         if error.is_unique_violation() {
-            return Err(Cause::CreatedMeanwhile.into());
+            return Err(ConflictCause::CreatedMeanwhile.into());
         }
         Err(error)
     }
 }
 
 impl Transaction {
-    async fn rename(&mut self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
+    async fn rename(&mut self, present: &SkuBinding, to: &Sku) -> Result<(), StoreError> {
         let from = present.sku.as_str();
         let variant_id = present.variant_id.get();
         let rename = Statement::new(&RENAME_SKU, [to.as_str().into(), from.into()]);
@@ -164,12 +164,12 @@ impl Transaction {
         if self.find(statement, |_| Ok(())).await?.is_empty() {
             return Ok(());
         }
-        Err(Cause::CreatedMeanwhile.into())
+        Err(ConflictCause::CreatedMeanwhile.into())
     }
 }
 
 /// A statement that inserts these bindings, if there are any.
-pub(super) fn insert(bindings: &[Binding]) -> Option<Statement<'static>> {
+pub(super) fn insert(bindings: &[SkuBinding]) -> Option<Statement<'static>> {
     let rows = bindings
         .iter()
         .map(|binding| (Hex(binding.sku.as_str()), binding.variant_id.get()));
@@ -186,8 +186,8 @@ pub(super) fn parse_sku(row: &Row) -> Result<Option<Sku>, StoreError> {
     sku.map_err(damaged_sku_row)
 }
 
-pub(super) fn parse_binding(row: &Row) -> Result<Binding, StoreError> {
-    Ok(Binding {
+pub(super) fn parse_binding(row: &Row) -> Result<SkuBinding, StoreError> {
+    Ok(SkuBinding {
         sku: Sku::new(&row.string("sku")?).map_err(damaged_sku_row)?,
         variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged_sku_row)?,
     })

@@ -41,10 +41,12 @@ pub(crate) struct TakenKeys {
 
 impl TakenKeys {
     /// Whether the request has one of these ids, orders or customers.
-    pub(crate) fn concern(&self, request: &Request) -> bool {
+    pub(crate) fn affects(&self, request: &Request) -> bool {
         let has_order = request.order.as_ref().is_some_and(|order| {
             self.orders.contains(order.order_id.as_str())
-                || self.orders.contains(order.order_id.of_revisions().as_str())
+                || self
+                    .orders
+                    .contains(order.order_id.cart_revisions_id().as_str())
         });
         let has_customer = request
             .customer()
@@ -75,7 +77,7 @@ impl Store {
         }
         // If another transaction has inserted a key for a customer first, also report that
         // customer's orders in this changeset. A request may name only the order and not its
-        // customer, and `concern` must still match it.
+        // customer, and `affects` must still match it.
         for row in &changeset.customer_rows {
             if taken.customers.contains(row.customer.as_str()) {
                 taken.orders.insert(row.order_id.as_str().to_owned());

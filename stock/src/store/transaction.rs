@@ -1,7 +1,7 @@
 //! One transaction. Each table adds its own methods.
 
 use super::StoreError;
-use super::conflict::Cause;
+use super::conflict::ConflictCause;
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::Statement;
@@ -28,7 +28,7 @@ impl Transaction {
         let committed = self.session.commit_after(checks).await;
         committed.map_err(|error| match error {
             StoreError::Conflict(_) | StoreError::ReadOnly(_) | StoreError::Full(_) => error,
-            error if error.is_unique_violation() => Cause::RowChanged.into(),
+            error if error.is_unique_violation() => ConflictCause::RowChanged.into(),
             // The database user lacks a privilege. COMMIT needs none, so one of `checks` was
             // denied, and the server has skipped the COMMIT after it. So report a definite failure,
             // not an unknown outcome.

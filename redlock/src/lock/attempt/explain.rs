@@ -3,8 +3,8 @@
 use super::{Acquisition, Attempt, AttemptFailure};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
-use crate::protocol::quorum::{Outcome, value_on_quorum};
-use crate::protocol::resource::{FULL, SHARED, owner_of};
+use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
+use crate::protocol::resource::{READERS_FULL_MARKER, SHARED_LOCK_PREFIX, owner_of};
 use crate::round::RoundSnapshot;
 use crate::round::tie::{MAX_TIE_RETRIES, NewRivals, Tie};
 
@@ -49,17 +49,17 @@ impl Attempt<'_> {
     pub(super) fn explain_failure(&self, snapshot: &RoundSnapshot) -> LockError {
         let held = || snapshot.holders();
         if held().next().is_none()
-            || snapshot.tally.outcome() == Outcome::Pending
+            || snapshot.tally.outcome() == VoteOutcome::Pending
             || snapshot.tally.too_many_failed()
             || snapshot.is_blocked_by_data_and_outage()
         {
             return self.unavailable_error(snapshot);
         }
         let limits = &self.acquisition.shared.nodes.limits;
-        let is_full = |value: &[u8]| value == FULL.as_bytes();
+        let is_full = |value: &[u8]| value == READERS_FULL_MARKER.as_bytes();
         let holders = held().map(|(value, _)| {
             if is_full(value) {
-                SHARED.as_bytes()
+                SHARED_LOCK_PREFIX.as_bytes()
             } else {
                 value
             }
@@ -74,7 +74,7 @@ impl Attempt<'_> {
                 .unwrap_or(limits.max_ttl),
             holder: holder.map(owner_of),
             has_several_names: keys.len() > 1,
-            is_shared: holder == Some(SHARED.as_bytes()),
+            is_shared: holder == Some(SHARED_LOCK_PREFIX.as_bytes()),
             is_own: holder.is_some_and(|value| shared.holds_lease_with_value(keys, value)),
             is_tie: false,
             never_expires: snapshot.is_blocked_by_data(),

@@ -9,7 +9,7 @@ use crate::error::{Cause, ExtendError, LockError, NodeFailure};
 use crate::lock::guard::Guard;
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, LockOptions};
-use crate::protocol::quorum::Outcome;
+use crate::protocol::quorum::VoteOutcome;
 use crate::protocol::resource::marks;
 use crate::queue::RetryHints;
 use crate::round::{Round, WaitUntil};
@@ -122,7 +122,7 @@ impl Acquisition<'_> {
             _ => false,
         };
         let mut replies = snapshot.responses.iter().flatten().flatten();
-        snapshot.tally.outcome() == Outcome::Won && replies.all(is_unmarked)
+        snapshot.tally.outcome() == VoteOutcome::Won && replies.all(is_unmarked)
     }
 
     fn timeout_failure(&self, nodes: Vec<NodeFailure>) -> AttemptFailure {

@@ -11,7 +11,7 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::node::{KeyState, NodeInfo, Reply, Request, Subscriber};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Claim, owner_value};
+use crate::protocol::resource::{Claim, new_lock_value};
 use crate::round::{RoundSnapshot, WaitUntil};
 use crate::shared::Shared;
 
@@ -327,7 +327,7 @@ async fn find_duplicate_nodes(
 }
 
 fn random_claim(shared: &Shared) -> Arc<Claim> {
-    let key = owner_value(&trial_key_prefix(shared), shared.nodes.rng.bytes());
+    let key = new_lock_value(&trial_key_prefix(shared), shared.nodes.rng.bytes());
     shared.new_claim(&Arc::from([key]), Access::Exclusive, None)
 }
 

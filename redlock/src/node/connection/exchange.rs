@@ -20,7 +20,7 @@ use super::{Call, Notice, Pending, Session, SharedState};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::primary::Primary;
-use crate::node::{LongCounters, Request};
+use crate::node::{LongCountersReason, Request};
 
 /// How long a connection with calls in flight may stay silent before it is closed, unless the node
 /// timeout is longer. A connection to a cluster stays open, because its other shards may work.
@@ -177,7 +177,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
             let has_lost_floor = self.floor_rechecked_at.is_some()
-                && self.session.without_floor() == Some(LongCounters::Forbidden);
+                && self.session.without_floor() == Some(LongCountersReason::Forbidden);
             if known.eligibility.missing_permission.is_some() || has_lost_floor {
                 // The Redis user lacked a permission at the last check, and an operator may have
                 // granted it since. An empty replay reloads the lock script, which checks the
@@ -306,7 +306,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     fn note_response_time(&mut self, time: Duration) {
         self.round_trip = Some(self.round_trip.map_or(time, |least| least.min(time)));
         self.state.known.lock().response_time = time;
-        metrics::time("redlock_command_seconds", Some(&self.state.name), time);
+        metrics::record_duration("redlock_command_seconds", Some(&self.state.name), time);
     }
 
     /// Notes that a server has responded to `call`.

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use crate::protocol::renewal::retry_pause;
+use crate::protocol::renewal::renewal_retry_delay;
 
 /// The bounds of the pauses between spare connections.
 const MIN_SPARE_DELAY: Duration = Duration::from_millis(250);
@@ -79,10 +79,10 @@ impl Stall {
 
     /// Notes a renewal of a lease of `ttl`. During a stall, each retry asks for a spare connection.
     pub(super) fn note_renewal(&self, ttl: Duration) {
-        // A failed renewal is retried every `retry_pause`, and each retry should get a new spare
-        // connection. Require only half of that pause since the last spare, so that a retry which
-        // comes a little early still gets one.
-        self.request_spare_if_due(|state| state.asked_at + retry_pause(ttl) / 2);
+        // A failed renewal is retried every `renewal_retry_delay`, and each retry should get a new
+        // spare connection. Require only half of that pause since the last spare, so that a
+        // retry which comes a little early still gets one.
+        self.request_spare_if_due(|state| state.asked_at + renewal_retry_delay(ttl) / 2);
     }
 
     /// Requests spare connections for as long as a stall lasts. This runs alongside an open

@@ -11,7 +11,7 @@ use super::{Pending, Progress};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::primary::Primary;
-use crate::node::{LongCounters, NodeInfo, Response};
+use crate::node::{LongCountersReason, NodeInfo, Response};
 use crate::rng::Rng;
 
 /// A function that connects and logs in, recording each step in its [`Progress`].
@@ -88,7 +88,7 @@ pub(crate) trait Session: Send {
 
     /// Returns why calls leave out the server's floor, if the last [`handshake`](Self::handshake)
     /// has found that they must.
-    fn without_floor(&self) -> Option<LongCounters> {
+    fn without_floor(&self) -> Option<LongCountersReason> {
         None
     }
 

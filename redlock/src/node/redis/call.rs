@@ -9,7 +9,7 @@ use super::script::SCRIPT;
 use crate::node::connection::Pending;
 use crate::node::request::Request;
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::limits::{millis, told_for};
+use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::MAX_TTL_KEY;
 
 /// Estimates of a request's size, used to preallocate a command so that it rarely has to grow.
@@ -94,10 +94,10 @@ pub(super) fn report_max_ttl(max_ttl: Duration) -> Cmd {
     command.write_arg(&[PLAN_NEW_TERMS]);
     command.write_arg_fmt(FloorMode::Ignored);
     command.write_arg_fmt(Terms {
-        ttl: told_for(max_ttl),
+        ttl: reported_max_ttl_lifetime(max_ttl),
         ..Terms::new("max_ttl")
     });
-    command.arg(millis(max_ttl));
+    command.arg(millis_rounded_up(max_ttl));
     command
 }
 
@@ -227,9 +227,9 @@ impl fmt::Display for Terms {
             "{} {} {} {} {} {}",
             self.operation,
             self.count,
-            millis(self.ttl),
+            millis_rounded_up(self.ttl),
             self.span,
-            millis(self.remember),
+            millis_rounded_up(self.remember),
             u8::from(self.notify)
         )
     }

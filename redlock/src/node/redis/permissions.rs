@@ -10,7 +10,7 @@ use redis::{Cmd, Value};
 use super::call;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
-use crate::node::floor::LongCounters;
+use crate::node::floor::LongCountersReason;
 
 /// A key that never exists, because no lock name has it as its counter.
 const PROBE_KEY: &str = "redlock:fence:";
@@ -64,7 +64,7 @@ pub(super) fn check_commands(
 /// a temporary failure such as `BUSY`.
 pub(super) fn check_floor_keys(
     send: &dyn Fn(Cmd) -> Call<Value>,
-) -> impl Future<Output = Option<LongCounters>> + Send + use<> {
+) -> impl Future<Output = Option<LongCountersReason>> + Send + use<> {
     let trying = send(call::floor_probe());
     async move {
         let Err(CallError::Rejected(error)) = trying.await else {
@@ -74,8 +74,8 @@ pub(super) fn check_floor_keys(
             (Cause::NotReady | Cause::Replica, _) => None,
             // The user may not run the script at all, which tells us nothing about the keys.
             (_, FailureKind::ForbiddenCommand | FailureKind::UnknownCommand) => None,
-            (_, FailureKind::WrongSlots) => Some(LongCounters::Slots),
-            _ => Some(LongCounters::Forbidden),
+            (_, FailureKind::WrongSlots) => Some(LongCountersReason::Slots),
+            _ => Some(LongCountersReason::Forbidden),
         }
     }
 }

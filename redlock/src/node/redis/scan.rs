@@ -10,7 +10,7 @@ use super::session::RedisSession;
 use crate::background;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
-use crate::protocol::fencing::{COUNTERS, lock_keys_of};
+use crate::protocol::fencing::{COUNTER_KEY_PREFIX, lock_keys_of};
 
 /// How many keys one `SCAN` looks at. A server scans this many in less than a millisecond.
 const KEYS_PER_SCAN: usize = 500;
@@ -90,7 +90,7 @@ async fn scan(
 
 /// Returns a pattern for the counters of all keys with `prefix`, with or without a brace before it.
 fn counter_pattern(prefix: &str) -> String {
-    let mut pattern = format!("{COUNTERS}*");
+    let mut pattern = format!("{COUNTER_KEY_PREFIX}*");
     for character in prefix.chars() {
         if "\\*?[]".contains(character) {
             pattern.push('\\');

@@ -22,7 +22,7 @@ use super::{call, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::primary::Primary;
-use crate::node::{LongCounters, NodeInfo, Request, Response};
+use crate::node::{LongCountersReason, NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
 const RELEASE_CHANNEL_PREFIX: &str = "redlock:released:";
@@ -51,7 +51,7 @@ pub(super) struct RedisSession {
     dialect: Dialect,
     publishes: bool,
     missing_permission: Option<NodeError>,
-    without_floor: Option<LongCounters>,
+    without_floor: Option<LongCountersReason>,
     primary: Option<Primary>,
     /// The task that owns the socket, and the one that follows the Sentinels or the shards.
     /// They end when the session is dropped.
@@ -143,7 +143,7 @@ impl RedisSession {
             events,
             limits,
             missing_permission: None,
-            without_floor: Some(LongCounters::Slots),
+            without_floor: Some(LongCountersReason::Slots),
             primary: None,
             tasks,
             reset: ResetFlag::default(),
@@ -294,7 +294,7 @@ impl Session for RedisSession {
         self.missing_permission.clone()
     }
 
-    fn without_floor(&self) -> Option<LongCounters> {
+    fn without_floor(&self) -> Option<LongCountersReason> {
         self.without_floor
     }
 

@@ -20,7 +20,7 @@ use super::threads::BlockingThreads;
 use super::url;
 use crate::background;
 use crate::error::ConfigError;
-use crate::node::UNVERIFIED;
+use crate::node::UNVERIFIED_WARNING;
 
 const NO_PROVIDER_MESSAGE: &str = "rustls has no crypto provider; call `install_default()` on \
     your provider first, or enable the feature `tls` of the crate `redlock`";
@@ -102,7 +102,7 @@ impl TlsSettings {
         let is_insecure = matches!(address, ConnectionAddr::TcpTls { insecure: true, .. });
         if is_insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
             let node = url::node_name(address);
-            background::log(move || tracing::warn!(%node, "{UNVERIFIED}"));
+            background::log(move || tracing::warn!(%node, "{UNVERIFIED_WARNING}"));
         }
     }
 

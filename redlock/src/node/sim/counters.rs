@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
-use crate::protocol::fencing::{FencingToken, granted, raised};
+use crate::protocol::fencing::{FencingToken, granted_token, raised_counter};
 
 /// How long the floor's timer runs. Each time it runs out, the floor rises to the high-water mark.
 const TIMER_TTL: Duration = Duration::from_secs(50);
@@ -92,16 +92,16 @@ impl Counters {
         let stored = self.get(counter);
         let last = match stored {
             Some(stored) if planted("counter-hides-floor") => stored,
-            _ => raised(stored, self.floor()),
+            _ => raised_counter(stored, self.floor()),
         };
-        granted(Some(last), proposal, span)
+        granted_token(Some(last), proposal, span)
             .ok_or_else(|| NodeError::new(Cause::Protocol, "the fencing counter is used up"))
     }
 
     /// Raises the high-water mark in the same way as the script does for a writer, where it chooses
     /// the counters' ttl before it has read them.
     pub(super) fn expect_grant(&mut self, proposal: FencingToken, span: u32) {
-        if let Some(token) = granted(Some(self.floor()), proposal, span) {
+        if let Some(token) = granted_token(Some(self.floor()), proposal, span) {
             self.try_cover_with_mark(token);
         }
     }

@@ -11,8 +11,8 @@ use super::counters::{CounterTtl, Counters};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::{NodeInfo, Reply, Request};
-use crate::protocol::fencing::{FencingToken, counter_key, raised};
-use crate::protocol::limits::{millis, told_for};
+use crate::protocol::fencing::{FencingToken, counter_key, raised_counter};
+use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::Claim;
 
 /// Counts of what has happened to a node and its connections so far.
@@ -236,7 +236,7 @@ impl Server {
         let (longest, until) = self.max_ttl;
         let before = if until > now { longest } else { Duration::ZERO };
         if before <= max_ttl {
-            self.max_ttl = (max_ttl, now + told_for(max_ttl));
+            self.max_ttl = (max_ttl, now + reported_max_ttl_lifetime(max_ttl));
         }
         before
     }
@@ -254,7 +254,7 @@ impl Server {
             eviction: Some("noeviction".to_owned()),
             clock_ahead_ms: Some(1_000 * self.ahead),
             max_ttl: max_ttl.map(|max_ttl| self.record_max_ttl(max_ttl)),
-            unix_micros: Some(client.wrong_by(self.ahead).unix_micros()),
+            unix_micros: Some(client.skewed_by(self.ahead).unix_micros()),
             ..NodeInfo::default()
         }
     }
@@ -458,7 +458,7 @@ impl Server {
         for (key, counter) in claim.keys().iter().zip(claim.counters()) {
             let expires = self.keys.get(key).map(|(_, expires)| *expires);
             let left = expiry_time(lease).max(expires.unwrap_or_default()) - lease.0;
-            let token = raised(self.counters.get(counter), token);
+            let token = raised_counter(self.counters.get(counter), token);
             self.counters.set(counter, token, counter_ttl(claim, left));
         }
     }
@@ -478,5 +478,5 @@ type Lease = (Duration, Duration);
 /// Returns when a key expires. Redis counts whole milliseconds, so the ttl is rounded up to make
 /// sure that a lease is never shorter than requested.
 fn expiry_time((now, ttl): Lease) -> Duration {
-    now + Duration::from_millis(millis(ttl))
+    now + Duration::from_millis(millis_rounded_up(ttl))
 }

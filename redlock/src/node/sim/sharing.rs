@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::server::{Server, counter_ttl};
 use crate::failpoint::planted;
 use crate::node::{KeyState, Reply, Request, Response};
-use crate::protocol::fencing::{FencingToken, raised};
-use crate::protocol::limits::millis;
-use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
+use crate::protocol::fencing::{FencingToken, raised_counter};
+use crate::protocol::limits::millis_rounded_up;
+use crate::protocol::resource::{Claim, MAX_READERS, READERS_FULL_MARKER, SHARED_LOCK_PREFIX};
 
 /// The request of a reader.
 struct ReaderRequest<'a> {
@@ -71,7 +71,9 @@ impl Server {
         let lines =
             |(reader, early): (String, Duration)| format!("\n{reader}\n{}", early.as_millis());
         let value = match parse_readers(value) {
-            Some(readers) => SHARED.to_owned() + &String::from_iter(readers.into_iter().map(lines)),
+            Some(readers) => {
+                SHARED_LOCK_PREFIX.to_owned() + &String::from_iter(readers.into_iter().map(lines))
+            }
             None => value.clone(),
         };
         KeyState::Held {
@@ -112,8 +114,8 @@ impl Server {
                         .iter()
                         .position(|(reader, _)| reader == claim.value());
                     let own = place.map_or(Duration::ZERO, |place| others.remove(place).1);
-                    if operation == Operation::Join && others.len() >= MOST_READERS {
-                        let value = FULL.into();
+                    if operation == Operation::Join && others.len() >= MAX_READERS {
+                        let value = READERS_FULL_MARKER.into();
                         let remaining = held.map(|(_, expires)| *expires - now);
                         return Ok(Reply::Held { value, remaining });
                     }
@@ -160,7 +162,7 @@ impl Server {
             token = if reading.operation == Operation::Join {
                 self.counters.grant(counter, token, 1)?
             } else {
-                raised(self.counters.get(counter), token)
+                raised_counter(self.counters.get(counter), token)
             };
         }
         let is_healed =
@@ -169,7 +171,7 @@ impl Server {
         for (SharedLock { key, others, own }, counter) in
             locks.into_iter().zip(reading.claim.counters())
         {
-            let time = Duration::from_millis(millis(reading.time));
+            let time = Duration::from_millis(millis_rounded_up(reading.time));
             let rests = others.iter().map(|(_, rest)| *rest);
             let left = rests.fold(own.max(time), Duration::max);
             self.counters
@@ -197,7 +199,7 @@ impl Server {
         } else {
             lock.others
         };
-        let time = Duration::from_millis(millis(reading.time));
+        let time = Duration::from_millis(millis_rounded_up(reading.time));
         self.write_readers(
             lock.key,
             others,
@@ -209,10 +211,10 @@ impl Server {
         {
             return 0;
         }
-        // The last reader has left, so announce the release. Publish `SHARED` instead of that
-        // reader's value, because a waiter needs equal notices from a quorum, and the last reader
-        // can differ from node to node.
-        self.publish(own, lock.key, reading.claim, SHARED)
+        // The last reader has left, so announce the release. Publish `SHARED_LOCK_PREFIX` instead
+        // of that reader's value, because a waiter needs equal notices from a quorum, and
+        // the last reader can differ from node to node.
+        self.publish(own, lock.key, reading.claim, SHARED_LOCK_PREFIX)
     }
 
     /// Stores the readers of `key`: the `others`, followed by the requesting reader with its
@@ -231,7 +233,7 @@ impl Server {
             self.keys.remove(key);
             return;
         };
-        let mut value = SHARED.to_owned();
+        let mut value = SHARED_LOCK_PREFIX.to_owned();
         for (reader, rest) in others {
             // Store nanoseconds, where a real server stores milliseconds, because the simulated
             // clock is not rounded.
@@ -257,7 +259,10 @@ fn live_readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> 
 
 /// Returns each reader listed in `value`, with how much earlier than the key it expires.
 fn parse_readers(value: &str) -> Option<Vec<(String, Duration)>> {
-    let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
+    let mut lines = value
+        .strip_prefix(SHARED_LOCK_PREFIX)?
+        .strip_prefix('\n')?
+        .split('\n');
     let mut readers = Vec::new();
     while let Some(reader) = lines.next() {
         let early = lines.next()?.parse().map(Duration::from_nanos).ok()?;

@@ -8,12 +8,12 @@ use super::{
 };
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::resource::{Claim, marks, owner_value};
+use crate::protocol::resource::{Claim, marks, new_lock_value};
 
 const RELEASED: Reply = Reply::Released { listeners: 0 };
 
 fn reader(keys: &Arc<[String]>) -> Arc<Claim> {
-    Arc::new(Claim::new(Arc::clone(keys), owner_value("suite", rand::random())).shared())
+    Arc::new(Claim::new(Arc::clone(keys), new_lock_value("suite", rand::random())).shared())
 }
 
 fn heal(claim: &Arc<Claim>) -> Request {

@@ -1,15 +1,15 @@
 //! Summarizes an order's totals in English, such as `units of the order: 2 paid, 1 expired`.
 
-use super::{HoldRow, Totals};
+use super::{HoldRow, HoldTotals};
 use crate::domain::hold::HoldState;
 
 /// Describes what happened to the units of the order with these holds, for use in an error message.
 /// Returns `None` if all its units are still locked.
-pub(crate) fn history(holds: &[HoldRow]) -> Option<String> {
+pub(crate) fn describe_history(holds: &[HoldRow]) -> Option<String> {
     if holds.is_empty() {
         return Some("the order is unknown".to_owned());
     }
-    let sum = |units: fn(&HoldRow, Totals) -> u64| -> u64 {
+    let sum = |units: fn(&HoldRow, HoldTotals) -> u64| -> u64 {
         let each = holds
             .iter()
             .map(|row| units(row, row.totals.unwrap_or_default()));

@@ -35,7 +35,7 @@ pub struct Change {
     pub reference: Option<Reference>,
     /// Set when the change unlocks an expired hold. The change applies only if this is still the
     /// hold's expiry time.
-    pub(crate) ended_at: Option<SystemTime>,
+    pub(crate) expired_at: Option<SystemTime>,
     pub(crate) intent: Intent,
     /// The maximum number of units of the product that the customer may have. Set only when
     /// locking a whole order.
@@ -71,7 +71,7 @@ impl Change {
             keep: None,
             reason: None,
             reference: None,
-            ended_at: None,
+            expired_at: None,
             intent: Intent::Plain,
             limit: None,
         }
@@ -187,7 +187,7 @@ impl Change {
     }
 
     /// Like [`note`](Self::note), but appends the request's fingerprint if there is one.
-    pub(crate) fn note_in(&self, fingerprint: Option<&str>) -> Note {
+    pub(crate) fn note_with_fingerprint(&self, fingerprint: Option<&str>) -> Note {
         let mut note = self.note().unwrap_or_default();
         if let Some(fingerprint) = fingerprint {
             let asked = note.asked.map(|asked| asked + ", ").unwrap_or_default();

@@ -49,7 +49,7 @@ impl RequestId {
     }
 
     /// An id from the database.
-    pub(crate) fn stored(text: String) -> Self {
+    pub(crate) fn new_unchecked(text: String) -> Self {
         Self(text.into())
     }
 
@@ -89,17 +89,17 @@ impl OrderId {
 
     /// The name under which the revisions of this order's cart are stored. The name contains a
     /// space, so it cannot collide with a real order id.
-    pub(crate) fn of_revisions(&self) -> Self {
+    pub(crate) fn cart_revisions_id(&self) -> Self {
         let name = format!("cart {self}");
         if name.len() <= MAX_ID {
-            return Self::stored(name);
+            return Self::new_unchecked(name);
         }
         let digest = Sha256::digest(self.as_str());
-        Self::stored(format!("long cart {}", hex::encode(&digest[..16])))
+        Self::new_unchecked(format!("long cart {}", hex::encode(&digest[..16])))
     }
 
     /// An id from the database.
-    pub(crate) fn stored(text: String) -> Self {
+    pub(crate) fn new_unchecked(text: String) -> Self {
         Self(text.into())
     }
 
@@ -126,7 +126,7 @@ impl Customer {
     }
 
     /// An id from the database.
-    pub(crate) fn stored(text: String) -> Self {
+    pub(crate) fn new_unchecked(text: String) -> Self {
         Self(text.into())
     }
 

@@ -126,7 +126,7 @@ impl OrderKind {
 
     /// Whether the request brings its own changes. The other kinds derive their changes from the
     /// order's holds.
-    pub(crate) fn has_changes(&self) -> bool {
+    pub(crate) fn has_own_changes(&self) -> bool {
         matches!(self, Self::Lock { .. } | Self::Replace { .. })
     }
 

@@ -9,7 +9,7 @@ use super::state::{HoldKey, State, TrackedHold};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::Refusal;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::Entry;
+use crate::domain::log::FullEntry;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, OrderId, OrderKind, Request, ResidentAccess};
@@ -37,7 +37,7 @@ pub(super) struct Edits {
 pub(super) struct AppliedChange {
     /// The index of the request's change or line that led to this change.
     pub(super) line: usize,
-    pub(super) entry: Entry,
+    pub(super) entry: FullEntry,
     /// The record after the change.
     pub(super) record: StockRecord,
 }
@@ -67,8 +67,8 @@ impl<'a> Draft<'a> {
             self.put_hold(after);
         }
         self.edits.rows.insert(record.key, row);
-        let entry = Entry {
-            note: change.note_in(self.fingerprint.as_deref()),
+        let entry = FullEntry {
+            note: change.note_with_fingerprint(self.fingerprint.as_deref()),
             ..entry.into()
         };
         self.edits.applied.push(AppliedChange {
@@ -84,7 +84,7 @@ impl<'a> Draft<'a> {
     fn may_be_whole_order_lock(&self) -> bool {
         let request = self.request;
         let is_streamed = matches!(request.resident_access, ResidentAccess::InEpochs(_));
-        is_streamed || request.order_kind().is_some_and(OrderKind::has_changes)
+        is_streamed || request.order_kind().is_some_and(OrderKind::has_own_changes)
     }
 
     fn compute_change(&self, change: &Change) -> Result<Changed, Rejection> {

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{AppliedChange, Draft};
-use super::result::{Rejected, Rejection};
-use crate::domain::customer::{Check, CustomerRow};
+use super::result::{Rejection, RejectionWithLine};
+use crate::domain::customer::{CustomerRow, LimitCheck};
 use crate::domain::hold::Refusal;
 use crate::domain::operation::{Id, Operation};
 use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
@@ -48,7 +48,7 @@ impl Draft<'_> {
         &mut self,
         order_id: &OrderId,
         customer: &Customer,
-    ) -> Result<(), Rejected> {
+    ) -> Result<(), RejectionWithLine> {
         let stored = self.state.customer_rows(order_id);
         let limits = self.applicable_limits(&stored);
         let mut checks = Vec::new();
@@ -57,7 +57,7 @@ impl Draft<'_> {
             customer_orders.orders.insert(order_id.clone());
             self.check_units_within_limits(&customer_orders.orders, &limits)?;
             for (turn, (product_id, limit)) in (customer_orders.turn + 1..).zip(limits) {
-                checks.push(Some(Check {
+                checks.push(Some(LimitCheck {
                     turn,
                     product_id,
                     limit,
@@ -111,7 +111,7 @@ impl Draft<'_> {
         &self,
         orders: &BTreeSet<OrderId>,
         limits: &LimitsByProduct,
-    ) -> Result<(), Rejected> {
+    ) -> Result<(), RejectionWithLine> {
         let mut bought = BTreeMap::<Id, u64>::new();
         for row in orders.iter().flat_map(|order_id| self.holds_of(order_id)) {
             let units = bought.entry(row.product_id).or_default();
@@ -132,7 +132,7 @@ impl Draft<'_> {
                     limit,
                     units: *units,
                 };
-                rejection = Some(Rejection::refused(lock.record.key, reason).at(lock.line));
+                rejection = Some(Rejection::refused(lock.record.key, reason).at_line(lock.line));
             }
             let line = self.request.changes.get(lock.line);
             let quantity = line.map_or(lock.entry.change.quantity, |line| line.quantity);

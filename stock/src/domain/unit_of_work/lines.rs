@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::draft::{Draft, Edits};
-use super::result::{Rejected, Rejection};
+use super::result::{Rejection, RejectionWithLine};
 use crate::domain::hold::{Held, HoldState, Refusal};
 use crate::domain::hold_row::{HoldRow, lost_units};
 use crate::domain::levels::LevelsError;
@@ -59,7 +59,7 @@ impl Draft<'_> {
     /// with the same lines made.
     ///
     /// NOTE: the draft must have no edits yet.
-    pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
+    pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), RejectionWithLine> {
         let needed = order.records_of_lines(&self.holds_of(&order.order_id));
         order.require_rows_locked(&self.request.keys(), needed.into_iter())?;
         let line = |(index, portion)| RequestLine {
@@ -78,9 +78,10 @@ impl Draft<'_> {
         }
     }
 
-    fn move_lines_in_order(&mut self, lines: &[RequestLine<'_>]) -> Result<(), Rejected> {
+    fn move_lines_in_order(&mut self, lines: &[RequestLine<'_>]) -> Result<(), RejectionWithLine> {
         for &line in lines {
-            self.move_line(line).map_err(|error| error.at(line.index))?;
+            self.move_line(line)
+                .map_err(|error| error.at_line(line.index))?;
         }
         Ok(())
     }
@@ -273,7 +274,10 @@ impl RequestLine<'_> {
 
 /// Whether the rejected line lacks units, and an earlier line of its variant has more warehouses to
 /// take from.
-fn follows_line_with_more_warehouses(rejected: &Rejected, lines: &[RequestLine<'_>]) -> bool {
+fn follows_line_with_more_warehouses(
+    rejected: &RejectionWithLine,
+    lines: &[RequestLine<'_>],
+) -> bool {
     let (Rejection::Refused { .. }, Some(index)) = (&rejected.rejection, rejected.line) else {
         return false;
     };

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::draft::Draft;
-use super::result::{Rejected, Rejection};
+use super::result::{Rejection, RejectionWithLine};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Expiry, HoldState, Refusal};
 use crate::domain::hold_row::HoldRow;
@@ -42,7 +42,7 @@ impl Draft<'_> {
     /// Replaces everything that the order has locked with the lines of the request. The log gets
     /// one entry for each line, in their order, and then one for each record that has units left
     /// over.
-    pub(super) fn replace_cart(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
+    pub(super) fn replace_cart(&mut self, order: &WholeOrder) -> Result<(), RejectionWithLine> {
         let lines = &self.request.changes;
         self.give_up_expired_units(order)?;
         let holds = self.holds_of(&order.order_id);
@@ -61,7 +61,7 @@ impl Draft<'_> {
             let placed = self
                 .change_for_line(line, &mut spare, is_last)
                 .and_then(|change| self.apply(index, &change));
-            let key = placed.map_err(|rejection| rejection.at(index))?;
+            let key = placed.map_err(|rejection| rejection.at_line(index))?;
             if let Some(mut row) = self.hold(&order.order_id, key).cloned() {
                 row.hold.expiry = line.expires_in.map_or(Expiry::Never, Expiry::In);
                 self.put_hold(row);
@@ -83,7 +83,9 @@ impl Draft<'_> {
                 .filter(|row| row.hold.state == HoldState::Open)
                 .count(),
         )?;
-        let revisions = self.state.customer_rows(&order.order_id.of_revisions());
+        let revisions = self
+            .state
+            .customer_rows(&order.order_id.cart_revisions_id());
         let next = revisions.last().map_or(0, |row| row.position + 1);
         self.edits
             .customer_rows

@@ -90,7 +90,7 @@ impl Rejection {
 
 /// A rejection, and the change that has caused it.
 #[derive(Debug, Clone)]
-pub(crate) struct Rejected {
+pub(crate) struct RejectionWithLine {
     pub(crate) rejection: Rejection,
     /// The index of the change in its request. `None` if the rejection concerns the whole request.
     pub(crate) line: Option<usize>,
@@ -98,15 +98,15 @@ pub(crate) struct Rejected {
 
 impl Rejection {
     /// Attributes the rejection to the change at this index.
-    pub(crate) fn at(self, line: usize) -> Rejected {
-        Rejected {
+    pub(crate) fn at_line(self, line: usize) -> RejectionWithLine {
+        RejectionWithLine {
             rejection: self,
             line: Some(line),
         }
     }
 }
 
-impl From<Rejection> for Rejected {
+impl From<Rejection> for RejectionWithLine {
     fn from(rejection: Rejection) -> Self {
         let line = None;
         Self { rejection, line }

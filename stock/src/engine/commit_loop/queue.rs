@@ -12,7 +12,7 @@ use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::error::RepositoryError;
 use crate::engine::job::{Job, JobResult};
-use crate::engine::leases::Queuing;
+use crate::engine::leases::LeaseQueuing;
 use crate::engine::transaction::TransactionRunner;
 use crate::engine::waits::Wait;
 use crate::failpoint;
@@ -36,7 +36,7 @@ impl Queue {
     /// Starts a commit loop.
     pub(in crate::engine) fn start(
         runner: Arc<TransactionRunner>,
-        locks: Option<(Redlock, Queuing)>,
+        locks: Option<(Redlock, LeaseQueuing)>,
     ) -> Self {
         let (jobs, arrivals) = mpsc::unbounded_channel();
         let closing = CancellationToken::new();
@@ -93,7 +93,7 @@ impl QueuedJob {
         let queued = Self {
             deadline: job
                 .forwarded
-                .map_or(job.arrived + queue_timeout, |forwarded| forwarded.until),
+                .map_or(job.arrived + queue_timeout, |forwarded| forwarded.deadline),
             job,
             lost_leases: 0,
             met_locked_rows: false,

@@ -8,7 +8,7 @@ use super::*;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, Request};
 use crate::engine::{Job, JobResult};
-use crate::metrics::Meters;
+use crate::metrics::RepositoryMetrics;
 use crate::store;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -22,10 +22,13 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
         .node(SimNode::new("node"))
         .build()
         .unwrap();
-    let runner = Arc::new(TransactionRunner::new(store, Meters::new("test")));
+    let runner = Arc::new(TransactionRunner::new(
+        store,
+        RepositoryMetrics::new("test"),
+    ));
     let (_, arrivals) = mpsc::unbounded_channel();
     (
-        CommitLoop::new(runner, Some((redlock, Queuing::BehindAll)), arrivals),
+        CommitLoop::new(runner, Some((redlock, LeaseQueuing::BehindAll)), arrivals),
         folder,
     )
 }

@@ -38,7 +38,7 @@ const INSTANCE_TERMS: LeaseTerms = LeaseTerms {
 
 /// Which holders of a record's lease a process waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Queuing {
+pub(crate) enum LeaseQueuing {
     /// A program that uses the library waits for every holder.
     BehindAll,
     /// An instance of the service waits only for holders that are not instances, such as a program
@@ -58,11 +58,16 @@ pub(super) struct HeldLease {
 }
 
 impl HeldLease {
-    pub(super) fn new(guard: Guard, is_contended: bool, queuing: Queuing, now: Instant) -> Self {
+    pub(super) fn new(
+        guard: Guard,
+        is_contended: bool,
+        queuing: LeaseQueuing,
+        now: Instant,
+    ) -> Self {
         let terms = match queuing {
             _ if is_contended => CONTENDED_TERMS,
-            Queuing::BehindAll => UNCONTENDED_TERMS,
-            Queuing::BehindPrograms => INSTANCE_TERMS,
+            LeaseQueuing::BehindAll => UNCONTENDED_TERMS,
+            LeaseQueuing::BehindPrograms => INSTANCE_TERMS,
         };
         Self {
             guard,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use quick_cache::sync::Cache;
 use redlock::{Guard, LockError, Redlock};
 
-use super::held::Queuing;
+use super::held::LeaseQueuing;
 use super::table::WantedLease;
 use crate::domain::operation::StockKey;
 use crate::engine::error::RepositoryError;
@@ -54,14 +54,14 @@ pub(in crate::engine) enum LeaseResponse {
 pub(super) struct LeaseRequester {
     store: Arc<Store>,
     redlock: Redlock,
-    queuing: Queuing,
+    queuing: LeaseQueuing,
     /// The records that are known to exist. Records are never deleted, so an entry never becomes
     /// stale.
     existing: Cache<StockKey, ()>,
 }
 
 impl LeaseRequester {
-    pub(super) fn new(store: Arc<Store>, redlock: Redlock, queuing: Queuing) -> Self {
+    pub(super) fn new(store: Arc<Store>, redlock: Redlock, queuing: LeaseQueuing) -> Self {
         Self {
             store,
             redlock,
@@ -84,7 +84,7 @@ impl LeaseRequester {
             // other processes wait, so that the manager lets them go first.
             let _ = previous.release().await;
         }
-        if self.queuing == Queuing::BehindAll {
+        if self.queuing == LeaseQueuing::BehindAll {
             return self.wait_for_lease(&wanted).await;
         }
         if is_first && let Some(response) = self.try_once(&wanted).await {
@@ -141,7 +141,7 @@ impl LeaseRequester {
     async fn lock(&self, wanted: &WantedLease, max_wait: Duration) -> Result<Guard, LockError> {
         let wait = wanted.deadline.saturating_duration_since(Instant::now());
         let mut request = self.redlock.lock(wanted.key.lock_key());
-        if self.queuing == Queuing::BehindPrograms {
+        if self.queuing == LeaseQueuing::BehindPrograms {
             request = request.owner(format!("{INSTANCE_OWNER_PREFIX}{}", std::process::id()));
         }
         let request = request.wait(wait.min(max_wait));

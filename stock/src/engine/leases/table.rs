@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 
 use redlock::{Guard, Lease};
 
-use super::held::{HeldLease, Queuing};
+use super::held::{HeldLease, LeaseQueuing};
 use crate::domain::operation::StockKey;
 use crate::failpoint;
-use crate::metrics::Meters;
+use crate::metrics::RepositoryMetrics;
 
 /// The pause between lease requests while the lock nodes have no quorum.
 const QUORUM_RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -22,8 +22,8 @@ const QUORUM_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The leases of all records.
 #[derive(Debug)]
 pub(in crate::engine) struct LeaseTable {
-    meters: Meters,
-    queuing: Queuing,
+    meters: RepositoryMetrics,
+    queuing: LeaseQueuing,
     records: HashMap<StockKey, LeaseState>,
     /// Leases that have to be requested now.
     wanted: Vec<WantedLease>,
@@ -63,7 +63,7 @@ pub(in crate::engine) enum Admission {
 }
 
 impl LeaseTable {
-    pub(super) fn new(meters: Meters, queuing: Queuing) -> Self {
+    pub(super) fn new(meters: RepositoryMetrics, queuing: LeaseQueuing) -> Self {
         Self {
             meters,
             queuing,
@@ -130,9 +130,10 @@ impl LeaseTable {
         };
         if held.used_at != Some(now) {
             let ended = if !held.guard.is_valid() {
-                Some(&self.meters.lost)
+                Some(&self.meters.lost_leases)
             } else {
-                held.is_turn_over(now).then_some(&self.meters.yielded)
+                held.is_turn_over(now)
+                    .then_some(&self.meters.yielded_leases)
             };
             if let Some(ended) = ended {
                 ended.increment(1);
@@ -157,9 +158,9 @@ impl LeaseTable {
     ) {
         if !matches!(self.records.get(&key), Some(LeaseState::Requested { .. })) {
             if fence_floor > 0 {
-                self.meters.stale.increment(1);
+                self.meters.stale_leases.increment(1);
             } else {
-                self.meters.lost.increment(1);
+                self.meters.lost_leases.increment(1);
             }
             self.queue_request(key, fence_floor, deadline, Instant::now());
         }

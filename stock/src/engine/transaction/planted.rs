@@ -6,15 +6,15 @@
 use std::time::Duration;
 
 use super::{Batch, steps};
-use crate::domain::log::Entry;
+use crate::domain::log::FullEntry;
 use crate::domain::unit_of_work::Changeset;
 use crate::failpoint::{self, planted};
-use crate::store::conflict::Cause;
-use crate::store::{LockWait, Locked, Needs, StoreError, Transaction};
+use crate::store::conflict::ConflictCause;
+use crate::store::{LockWait, LockedData, StoreError, Transaction, TransactionNeeds};
 
 pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
     if failpoint::is_stalled() {
-        return Err(Cause::RowsLocked.into());
+        return Err(ConflictCause::RowsLocked.into());
     }
     steps::begin(batch).await
 }
@@ -22,7 +22,7 @@ pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreErr
 pub(super) async fn lock(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
-) -> Result<Locked, StoreError> {
+) -> Result<LockedData, StoreError> {
     let locked = if compares_at_write_time_only() {
         read_without_locks(batch, transaction).await?
     } else {
@@ -36,7 +36,7 @@ pub(super) async fn save(
     batch: &Batch<'_, '_>,
     transaction: &mut Transaction,
     mut changeset: Changeset,
-) -> Result<Vec<Entry>, StoreError> {
+) -> Result<Vec<FullEntry>, StoreError> {
     if changeset.entries.len() > 1 && planted("redlocked-log-shortened") {
         changeset.entries.pop();
     }
@@ -90,17 +90,17 @@ fn compares_at_write_time_only() -> bool {
 async fn read_without_locks(
     batch: &Batch<'_, '_>,
     transaction: &mut Transaction,
-) -> Result<Locked, StoreError> {
+) -> Result<LockedData, StoreError> {
     let rows = batch.store.read_many(&batch.keys()).await?;
     let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
-    let read = transaction.lock_and_read(Needs {
+    let read = transaction.lock_and_read(TransactionNeeds {
         keys: &[],
         wait: LockWait::Long,
         requests: &requests,
         fence: false,
     });
-    let read = read.await?.ok_or(Cause::RowsLocked)?;
-    Ok(Locked { rows, ..read })
+    let read = read.await?.ok_or(ConflictCause::RowsLocked)?;
+    Ok(LockedData { rows, ..read })
 }
 
 /// Lets each write overwrite any version of its row, unless the stored fencing token is larger,
@@ -117,7 +117,7 @@ async fn overwrite_newer_versions(
     let stored = transaction.lock_rows(&keys).await?;
     for (stored, write) in stored.into_iter().zip(&mut writes.rows) {
         if stored.fence > write.row.fence && !planted("redlocked-fence-ignored") {
-            return Err(Cause::RowChanged.into());
+            return Err(ConflictCause::RowChanged.into());
         }
         let missed = stored.record.version - write.version;
         (write.version, write.fence) = (stored.record.version, stored.fence);

@@ -4,14 +4,14 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 use super::{Batch, JobOutcome};
-use crate::domain::log::Entry;
+use crate::domain::log::FullEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::unit_of_work::Changeset;
 use crate::engine::error::RepositoryError;
 use crate::engine::job::JobError;
-use crate::store::conflict::Cause;
-use crate::store::{LockWait, Locked, Needs, StoreError, Transaction};
+use crate::store::conflict::ConflictCause;
+use crate::store::{LockWait, LockedData, StoreError, Transaction, TransactionNeeds};
 
 pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
     batch.store.begin().await
@@ -23,10 +23,10 @@ pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreErr
 pub(super) async fn lock(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
-) -> Result<Locked, StoreError> {
+) -> Result<LockedData, StoreError> {
     let keys = batch.keys();
     let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
-    let mut needs = Needs {
+    let mut needs = TransactionNeeds {
         keys: &keys,
         wait: batch.lock_wait,
         requests: &requests,
@@ -49,7 +49,7 @@ pub(super) async fn lock(
         ))))
     });
     for job in batch.jobs() {
-        batch.meters.waits.record(job.arrived.elapsed());
+        batch.meters.wait_seconds.record(job.arrived.elapsed());
     }
     Ok(locked)
 }
@@ -103,7 +103,7 @@ pub(super) async fn save(
     _batch: &Batch<'_, '_>,
     transaction: &mut Transaction,
     changeset: Changeset,
-) -> Result<Vec<Entry>, StoreError> {
+) -> Result<Vec<FullEntry>, StoreError> {
     transaction.save(&changeset).await?;
     Ok(changeset.entries)
 }
@@ -121,7 +121,7 @@ pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> 
         })
     });
     if has_lost_leases {
-        return Err(Cause::LeaseLost.into());
+        return Err(ConflictCause::LeaseLost.into());
     }
     Ok(())
 }
@@ -135,7 +135,7 @@ pub(super) async fn commit(
         Some(value) => transaction.commit_if_fence_is(value).await,
         None => transaction.commit().await,
     };
-    batch.meters.commits.record(sent.elapsed());
+    batch.meters.commit_seconds.record(sent.elapsed());
     committed
 }
 

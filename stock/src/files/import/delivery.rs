@@ -115,7 +115,7 @@ pub(super) fn quantity_conflict(
 pub(super) fn request_id(delivery: &Reference, key: StockKey) -> RequestId {
     let digest = hex::encode(&Sha256::digest(delivery.as_str())[..13]);
     let (variant, warehouse) = (key.variant_id.get(), key.warehouse_id.get());
-    RequestId::stored(format!("add:{digest}:{variant:016x}:{warehouse:x}"))
+    RequestId::new_unchecked(format!("add:{digest}:{variant:016x}:{warehouse:x}"))
 }
 
 /// How a row refers to a variant. SKUs are tracked as well as ids, because a new SKU may only get

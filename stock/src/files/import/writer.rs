@@ -106,7 +106,7 @@ async fn create_all(
         Some(plan.record.filter(|_| plan.assigns_sku)?.id)
     });
     let (_, named) = named.unwrap_or_default();
-    let first_stocks = with_retries(inventory, || inventory.first_stocks(&named)).await?;
+    let first_stocks = with_retries(inventory, || inventory.initial_stocks(&named)).await?;
     while let Some((positions, records)) =
         select_lines(outcomes, |plan| new_record(plan, &first_stocks))
     {

@@ -341,7 +341,7 @@ impl<'a> RowCells<'a> {
             text => match Sku::new(text) {
                 Ok(sku) => Ok(Some(sku)),
                 Err(_) if is_sku_list(text) => Err(self.problem(position, SKU_LIST_ERROR)),
-                Err(error) => Err(self.problem(position, error.cause())),
+                Err(error) => Err(self.problem(position, error.message_without_sku())),
             },
         }
     }

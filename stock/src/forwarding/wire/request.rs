@@ -88,7 +88,7 @@ enum WireIntent {
 }
 
 impl WireRequest {
-    /// Converts a request for a message. Omits `resident_access` and each change's `ended_at`,
+    /// Converts a request for a message. Omits `resident_access` and each change's `expired_at`,
     /// because requests of clients neither change resident records nor expire holds.
     pub(in crate::forwarding) fn of(request: &Request) -> Self {
         let Request {
@@ -127,7 +127,7 @@ impl WireOrder {
         let step = || Action::of(kind.operation(), kind.expires_in(), note);
         Self {
             id: order_id.as_str().to_owned(),
-            step: (!kind.has_changes()).then(step),
+            step: (!kind.has_own_changes()).then(step),
             lines: kind.lines().iter().map(WireLine::of).collect(),
             customer: kind.customer().map(|id| id.as_str().to_owned()),
             supersedes: matches!(kind, OrderKind::Replace { .. } | OrderKind::Cancel),
@@ -201,7 +201,7 @@ impl WireChange {
             reference,
             intent,
             limit,
-            ended_at: _,
+            expired_at: _,
         } = change.clone();
         let note = Note {
             reason,
@@ -253,7 +253,7 @@ impl WireChange {
                 WireIntent::WholeOrder => Intent::WholeOrder,
             },
             limit: parse_optional(self.limit, |units| Quantity::new(units).ok())?,
-            ended_at: None,
+            expired_at: None,
         })
     }
 }

@@ -13,7 +13,7 @@ use crate::domain::record::StockRow;
 use crate::domain::request::{Change, ExpiresIn, OrderId, RequestId};
 use crate::domain::unit_of_work::UnitOfWork;
 use crate::store::StoreError;
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 
 /// The records of the orders.
 const KEYS: [WireKey; 3] = [[1, 0], [1, 2], [3, 0]];
@@ -72,7 +72,7 @@ fn requests_are_stored_in_the_pinned_format_and_their_retries_are_recognized() {
         }
     }
 
-    let changeset = work.finish();
+    let changeset = work.into_changeset();
     let mut lines = Vec::new();
     for request in &requests {
         let id = &request.request_id;
@@ -112,8 +112,8 @@ fn assert_pinned(file: &str, lines: &[String]) {
 fn requests() -> Vec<Request> {
     let orders = [whole_orders(), orders_in_parts(), carts()].concat();
     let request = |order: OrderRequest| {
-        let mut request = order.request().unwrap();
-        request.lock_also(&KEYS.map(stock_key));
+        let mut request = order.to_request().unwrap();
+        request.add_rows_to_lock(&KEYS.map(stock_key));
         request
     };
     orders.into_iter().map(request).chain(baskets()).collect()
@@ -209,14 +209,14 @@ fn results() -> Vec<JobResult> {
     let lost = [Some(2), None].map(|quantity| LostLine { key, quantity });
     let mut results = vec![done(false, Vec::new()), done(true, lost.to_vec())];
     results.extend(shortages().map(|shortage| {
-        let rejected = Rejection::refused(key, shortage).at(1);
+        let rejected = Rejection::refused(key, shortage).at_line(1);
         Err(JobError::rejected(rejected, records.clone()))
     }));
     let needs_rows = JobError::NeedsRows {
         order_id: OrderId::new("a").unwrap(),
         keys: vec![key],
     };
-    let lost_commit = StoreError::Unknown(Box::new(Cause::RowChanged.into()));
+    let lost_commit = StoreError::Unknown(Box::new(ConflictCause::RowChanged.into()));
     results.extend([
         Err(needs_rows),
         Err(JobError::OtherFence(8)),

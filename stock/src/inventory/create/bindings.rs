@@ -7,14 +7,14 @@ use super::new_record::CheckedLine;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::sku::Sku;
 use crate::inventory::error::{Error, ErrorKind};
-use crate::store::{Binding, Store};
+use crate::store::{SkuBinding, Store};
 
 /// The bindings between SKUs and variants that a request needs, both stored and new.
 #[derive(Default)]
 pub(super) struct Bindings {
     variants: HashMap<Sku, Id>,
     skus: HashMap<Id, Sku>,
-    new: Vec<Binding>,
+    new: Vec<SkuBinding>,
 }
 
 impl Bindings {
@@ -80,7 +80,7 @@ impl Bindings {
     }
 
     /// Takes the bindings that still have to be inserted, sorted by SKU.
-    pub(super) fn take_new(&mut self) -> Vec<Binding> {
+    pub(super) fn take_new(&mut self) -> Vec<SkuBinding> {
         self.new.sort_unstable_by(|a, b| a.sku.cmp(&b.sku));
         std::mem::take(&mut self.new)
     }
@@ -97,7 +97,7 @@ impl Bindings {
             (None, Some(other_sku)) => (other_sku.clone(), variant_id),
             (None, None) => {
                 let sku = sku.clone();
-                let binding = Binding { sku, variant_id };
+                let binding = SkuBinding { sku, variant_id };
                 self.new.push(binding.clone());
                 self.remember(binding);
                 return Ok(());
@@ -106,7 +106,7 @@ impl Bindings {
         Err(ErrorKind::AlreadyBound { sku, variant_id }.into())
     }
 
-    fn remember(&mut self, Binding { sku, variant_id }: Binding) {
+    fn remember(&mut self, SkuBinding { sku, variant_id }: SkuBinding) {
         self.variants.insert(sku.clone(), variant_id);
         self.skus.insert(variant_id, sku);
     }

@@ -63,7 +63,7 @@ fn parse_request(fields: &HashMap<String, String>) -> Option<Request> {
     for (variant, warehouse, quantity, order, expires_in) in encoded {
         let key = StockKey::new(variant, warehouse).ok()?;
         let mut change = Change::new(key, Operation::Lock, Quantity::new(quantity).ok()?);
-        change.order_id = order.map(OrderId::stored);
+        change.order_id = order.map(OrderId::new_unchecked);
         change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
         changes.push(change);
     }
@@ -72,7 +72,10 @@ fn parse_request(fields: &HashMap<String, String>) -> Option<Request> {
     let epoch = |name: &String| name.split_once(' ')?.1.parse().ok();
     Some(Request {
         resident_access: ResidentAccess::InEpochs(fields.keys().filter_map(epoch).collect()),
-        ..Request::with_id(RequestId::stored(fields.get("request")?.clone()), changes)
+        ..Request::with_id(
+            RequestId::new_unchecked(fields.get("request")?.clone()),
+            changes,
+        )
     })
 }
 

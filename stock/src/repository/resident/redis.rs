@@ -26,7 +26,7 @@ use self::row::{RELEASING_RUN_ID, RESIDENCE_FIELDS};
 use super::order::{PlacedOrder, StreamId};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::record::{self, FIELDS, Hint, channel};
+use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, channel_name};
 use crate::repository::error::RepositoryError;
 
 /// The stream of orders that the database does not have yet.
@@ -148,7 +148,7 @@ impl ResidentRedis {
         command
             .arg(hash_key(key))
             .arg(&RESIDENCE_FIELDS)
-            .arg(&FIELDS);
+            .arg(&RECORD_FIELDS);
         self.with_connection(async |commands, run_id| {
             Ok(CachedRow::parse(
                 key,
@@ -168,7 +168,7 @@ impl ResidentRedis {
         let mut call = script.key(hash_key(key));
         call.key(ORDERS_STREAM_KEY)
             .arg(&RESIDENCE_FIELDS)
-            .arg(&FIELDS);
+            .arg(&RECORD_FIELDS);
         self.with_connection(async |commands, run_id| {
             let (fields, orders): (Vec<_>, Vec<StreamEntry>) = call.invoke_async(commands).await?;
             let row = CachedRow::parse(key, run_id, &fields);
@@ -279,12 +279,13 @@ impl ResidentRedis {
                 record::fields(record).map(|(name, value)| [name.to_owned(), value.to_string()]);
             json!([hash_key(record.key), record.version, fields.as_flattened()])
         };
-        let hint = |record: &StockRecord| Hint::Changed(record.key, record.version).to_string();
+        let hint =
+            |record: &StockRecord| CacheMessage::Changed(record.key, record.version).to_string();
         let reason =
             |(stream_id, reason): &SettledOrder| Some((stream_id.to_string(), reason.clone()?));
         let arguments = (
             Json::from_iter(rows.iter().map(row)).to_string(),
-            channel(self.connector.db()),
+            channel_name(self.connector.db()),
             Json::from_iter(rows.iter().map(hint)).to_string(),
             json!(HashMap::<_, _>::from_iter(orders.iter().filter_map(reason))).to_string(),
             Vec::from_iter(orders.iter().map(|(stream_id, _)| stream_id.to_string())),

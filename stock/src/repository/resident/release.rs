@@ -65,7 +65,10 @@ impl Resident {
 
     /// Whether the record is resident in a different Redis server, or this server has lost it.
     /// Releasing it would lose any orders that are pending on the other server.
-    pub(crate) async fn is_elsewhere(&self, key: StockKey) -> Result<bool, RepositoryError> {
+    pub(crate) async fn is_missing_from_redis(
+        &self,
+        key: StockKey,
+    ) -> Result<bool, RepositoryError> {
         let Some(epoch) = self.read_database_row(key).await?.resident_epoch else {
             return Ok(false);
         };

@@ -16,7 +16,7 @@ use crate::engine::{Job, JobError, JobResult};
 use crate::error_chain::chain;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 use crate::store::{Store, StoreError};
 
 /// The pause before a request is retried after a temporary error.
@@ -79,7 +79,7 @@ impl Resident {
         let is_expiry = request
             .changes
             .iter()
-            .any(|change| change.ended_at.is_some());
+            .any(|change| change.expired_at.is_some());
         match Route::choose(request, self.store()).await? {
             Route::Redis => self.place_order(request).await,
             Route::Database if is_expiry => self.apply_in_database(request).await,
@@ -256,7 +256,7 @@ impl Resident {
         if let IdUse::Idle { score } = id_use {
             self.redis.forget_id(id, score).await?;
         }
-        Err(Cause::IdInUse.into())
+        Err(ConflictCause::IdInUse.into())
     }
 
     async fn is_logged(&self, request: &Request) -> Result<bool, RepositoryError> {
@@ -333,7 +333,7 @@ fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecor
         let levels = record.levels.apply(change.operation, change.quantity);
         record.levels = levels.map_err(|reason| {
             let rejection = Rejection::refused(change.key, reason);
-            JobError::rejected(rejection.at(index), Vec::new())
+            JobError::rejected(rejection.at_line(index), Vec::new())
         })?;
         Ok(*record)
     });
@@ -351,5 +351,5 @@ pub(super) fn is_final_rejection(error: &RepositoryError) -> bool {
 
 /// Returns the retryable error for a record that is being loaded into Redis or released.
 fn residence_changed_error() -> RepositoryError {
-    Cause::ResidenceChanged.into()
+    ConflictCause::ResidenceChanged.into()
 }

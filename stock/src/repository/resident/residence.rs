@@ -18,7 +18,7 @@ use crate::domain::unit_of_work::Rejection;
 use crate::failpoint::planted;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 use crate::store::{StoreError, Transaction};
 
 /// How long to wait for a record's pending orders to be written to the database.
@@ -200,7 +200,7 @@ impl Resident {
         let rows = transaction.lock_rows(&keys).await?;
         let residence = |row: &StockRow| (row.record.key, row.resident_epoch);
         if !rows.iter().map(residence).eq(before.iter().map(residence)) {
-            return Err(Cause::ResidenceChanged.into());
+            return Err(ConflictCause::ResidenceChanged.into());
         }
         let mut writes = Vec::with_capacity(rows.len());
         for row in rows {
@@ -213,7 +213,7 @@ impl Resident {
                 if !self.redis.load_record(&row.record, epoch, seen).await?
                     || planted("resident-loaded")
                 {
-                    return Err(Cause::ResidenceChanged.into());
+                    return Err(ConflictCause::ResidenceChanged.into());
                 }
             }
             let after = StockRow {

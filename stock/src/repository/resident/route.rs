@@ -64,7 +64,7 @@ impl Route {
     /// Routes the lock of a whole order. The stream stores such a lock as a plain basket, so a lock
     /// that must do more than a basket has to run in the database.
     async fn for_order_lock(request: &Request, store: &Store) -> Result<Self, StoreError> {
-        let holds = store.holds_for(request).await?;
+        let holds = store.holds_for_request(request).await?;
         if holds.is_empty() {
             return Ok(Self::Redis);
         }

@@ -24,10 +24,10 @@ use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::Rejection;
 use crate::error_chain::chain;
 use crate::failpoint::planted;
-use crate::metrics::Meters;
+use crate::metrics::RepositoryMetrics;
 use crate::repository::error::RepositoryError;
 use crate::repository::{Redlocked, StockRepository as _};
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 
 /// The lock whose holder writes the orders to the database.
 const SYNC_LOCK_NAME: &str = "lock:product_stock:resident:sync";
@@ -61,7 +61,7 @@ pub(super) struct SyncTask {
     redis: Arc<ResidentRedis>,
     db_repository: Redlocked,
     redlock: Redlock,
-    meters: Meters,
+    meters: RepositoryMetrics,
     /// How long orders may wait.
     lag: Duration,
     wake: Notify,
@@ -108,7 +108,7 @@ impl SyncTask {
             redis,
             db_repository: db_repository.wait(ORDER_QUEUE_TIMEOUT),
             redlock,
-            meters: Meters::new("resident"),
+            meters: RepositoryMetrics::new("resident"),
             lag,
             wake: Notify::new(),
             unwritten: watch::Sender::default(),
@@ -242,7 +242,7 @@ impl SyncTask {
         if orders.is_empty() || !is_writer || planted("resident-kept-out") {
             return Ok(false);
         }
-        self.meters.batches.record(orders.len() as f64);
+        self.meters.batch_sizes.record(orders.len() as f64);
         self.write_orders(&orders).await?;
         Ok(true)
     }
@@ -271,7 +271,7 @@ impl SyncTask {
             }
         }
         if planted("resident-before-removal") {
-            return Err(Cause::RowChanged.into());
+            return Err(ConflictCause::RowChanged.into());
         }
         if !settled.is_empty() {
             self.redis.sync_after_write(&records, &settled).await?;
@@ -309,7 +309,7 @@ impl SyncTask {
     ) -> Result<Vec<StockRecord>, RepositoryError> {
         match self.apply_order(stream_id, request).await {
             Err(error) if error.code() == Code::RequestConflict => {
-                let logged_as = RequestId::stored(format!("resident:{stream_id}"));
+                let logged_as = RequestId::new_unchecked(format!("resident:{stream_id}"));
                 tracing::warn!(
                     request_id = %request.request_id,
                     %logged_as,

@@ -55,7 +55,11 @@ pub(super) async fn put_record(
     let product_id = new.product_id.id("product_id")?;
     let stock = new.stock.quantity()?;
     let inventory = app.inventory.clone();
-    let put = async move { inventory.put(record.key(), product_id, stock).await };
+    let put = async move {
+        inventory
+            .create_by_key(record.key(), product_id, stock)
+            .await
+    };
     Ok(match app.run_write(permit, put).await? {
         Creation::Created(record) => (StatusCode::CREATED, Json(record.into())),
         Creation::Existing(record) => (StatusCode::OK, Json(record.into())),

@@ -91,7 +91,9 @@ pub(super) async fn read_levels(
     let skus: Result<Vec<_>, _> = query.sku.iter().map(|sku| Sku::new(sku)).collect();
     let skus = skus.map_err(Error::from)?;
     let warehouses = query.warehouses()?;
-    let records = app.read(app.inventory.levels(&skus, &warehouses)).await?;
+    let records = app
+        .read(app.inventory.read_by_skus(&skus, &warehouses))
+        .await?;
     for record in &records {
         app.room.requests.track_access(&record.item);
     }

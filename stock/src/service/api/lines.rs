@@ -61,7 +61,7 @@ impl ResponseSkus {
     /// Looks up the current SKUs of these variants. A failed lookup is ignored, because the
     /// request's outcome is already decided.
     pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
-        let found = app.inventory.skus_to_show(&variant_ids);
+        let found = app.inventory.skus_for_response(&variant_ids);
         if let Ok(Ok(found)) = tokio::time::timeout(SKU_LOOKUP_TIMEOUT, found).await {
             self.0.extend(found);
         }

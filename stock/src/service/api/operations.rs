@@ -383,7 +383,7 @@ pub(super) async fn build_response(
         let wanted = wanted
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
-        let present = app.read(Box::pin(app.inventory.present_holds(wanted)));
+        let present = app.read(Box::pin(app.inventory.current_holds(wanted)));
         // The change is already committed, and only the read above can still fail. Report that
         // failure as an unknown outcome, which tells the client to retry. Any other error would
         // tell it that nothing has changed.

@@ -71,7 +71,7 @@ impl NodeChecks {
             .node_status()
             .into_iter()
             .map(|(name, _)| name);
-        let clients = names.zip(locks.probes(NODE_CHECK_TIMEOUT));
+        let clients = names.zip(locks.node_probes(NODE_CHECK_TIMEOUT));
         let nodes = (1..)
             .zip(clients)
             .map(|(number, (name, client))| CheckedNode::new(number, name, client));

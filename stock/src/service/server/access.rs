@@ -90,7 +90,7 @@ fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope
     }
     // Skip all checks for the routes between instances. Other instances may use any host name, and
     // these routes check credentials themselves.
-    if path.starts_with(forwarding::PREFIX) {
+    if path.starts_with(forwarding::INTERNAL_PATH_PREFIX) {
         return Ok(None);
     }
     let authority = request_authority(request.uri(), request.headers())?;

@@ -27,7 +27,7 @@ use self::request_body::RequestBody;
 use self::slow_requests::SlowRequestLog;
 use super::access::{self, AccessPolicy};
 use crate::forwarding;
-use crate::metrics::Counted;
+use crate::metrics::GaugeIncrement;
 use crate::service::app::App;
 use crate::service::memory::BodyMemory;
 use crate::service::problem::Code;
@@ -125,7 +125,10 @@ pub(in crate::service) async fn serve(
 
 /// Whether the request comes from a client rather than another instance.
 fn is_from_client(request: &Request) -> bool {
-    !request.uri().path().starts_with(forwarding::PREFIX)
+    !request
+        .uri()
+        .path()
+        .starts_with(forwarding::INTERNAL_PATH_PREFIX)
 }
 
 /// Logs and counts a request that arrives while the service is still starting.
@@ -147,7 +150,7 @@ struct RequestLog {
     started: Instant,
     /// Counts the request as in flight until it is dropped, which also happens if the client
     /// disconnects.
-    _in_flight: Counted,
+    _in_flight: GaugeIncrement,
 }
 
 impl RequestLog {

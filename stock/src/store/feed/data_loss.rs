@@ -11,7 +11,7 @@
 //! they can know of commits that are not in the head yet.
 
 use super::pruned::PruningLedger;
-use super::{ChangeCursor, Head, read_sqlite_head};
+use super::{ChangeCursor, FeedHead, read_sqlite_head};
 use crate::store::db::row::Row;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement, micros};
@@ -81,13 +81,13 @@ struct EntryFingerprint {
 impl Store {
     /// Makes all cursors of the change feed invalid, after a restore that no instance has seen.
     #[cfg(feature = "service")]
-    pub(crate) async fn end_cursors(&self) -> Result<(), StoreError> {
+    pub(crate) async fn invalidate_cursors(&self) -> Result<(), StoreError> {
         self.skip_numbers(None).await
     }
 
     /// Returns the stored head. If the log has lost changes since the last call, numbers are
     /// skipped first.
-    pub(super) async fn checked_head(&self, session: &mut Session) -> Result<Head, StoreError> {
+    pub(super) async fn checked_head(&self, session: &mut Session) -> Result<FeedHead, StoreError> {
         let mut seen = self.log_watermark.lock().await;
         let mut head = self.stored_head(session).await?;
         // NOTE: read the newest log entry after `head`, which says how far consumers may read the
@@ -155,7 +155,7 @@ impl Store {
     }
 }
 
-impl Head {
+impl FeedHead {
     /// Whether a cursor is from before a loss of changes. After a restore, the log jumps to one
     /// very large number, and marks it as pruned. Ordinary pruning marks the numbers right after
     /// the cursor. So a single, distant pruned number means a restore.
@@ -174,7 +174,7 @@ impl LogWatermark {
         &self,
         store: &Store,
         session: &mut Session,
-        head: &Head,
+        head: &FeedHead,
         newest: Option<EntryFingerprint>,
     ) -> Result<bool, StoreError> {
         let reuses_numbers = newest.is_some_and(|entry| head.pruned.contains(entry.id));

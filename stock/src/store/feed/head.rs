@@ -23,7 +23,7 @@
 //! Each instance moves the head once a second, so a first cursor needs to read only a second's
 //! entries. While consumers wait, the instance moves it more often, once for all of them.
 
-use super::{ChangeCursor, Head, MAX_GAPS, parse_number_set, pruned, writers};
+use super::{ChangeCursor, FeedHead, MAX_GAPS, parse_number_set, pruned, writers};
 use crate::failpoint::planted;
 use crate::store::StoreError;
 use crate::store::db::row::Row;
@@ -54,11 +54,11 @@ const UPSERT_HEAD: Sql = Sql::portable(
 );
 
 /// Reads the stored head.
-pub(super) async fn read(session: &mut Session) -> Result<Head, StoreError> {
+pub(super) async fn read(session: &mut Session) -> Result<FeedHead, StoreError> {
     let row = session.fetch_one(Statement::new(&SELECT_HEAD, [])).await?;
     let pruned = parse_number_set(&row, "pruned")?;
     let decided = parse_number_set(&row, "head")?.union(&pruned);
-    Ok(Head {
+    Ok(FeedHead {
         newest: row.unsigned("newest")?.max(decided.newest()),
         decided,
         pruned,
@@ -68,15 +68,15 @@ pub(super) async fn read(session: &mut Session) -> Result<Head, StoreError> {
 /// Moves the stored head as far as possible, and returns it when its entries are on disk.
 pub(super) async fn advance(
     session: &mut Session,
-    stored: Head,
-    earlier: &Head,
-) -> Result<Head, StoreError> {
+    stored: FeedHead,
+    earlier: &FeedHead,
+) -> Result<FeedHead, StoreError> {
     let newest = stored.newest;
     let decided = add_decided_numbers(session, stored.decided, newest).await?;
     if decided != earlier.decided {
         store_head(session, &decided).await?;
     }
-    Ok(Head {
+    Ok(FeedHead {
         pruned: pruned::read_pruned_numbers(session, &decided).await?,
         decided,
         newest,

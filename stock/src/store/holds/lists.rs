@@ -81,11 +81,11 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
-        self.holds_in(order_id, None, before, size).await
+        self.holds_in_warehouse(order_id, None, before, size).await
     }
 
     /// Like [`holds`](Self::holds), but limited to one warehouse if `warehouse_id` is set.
-    pub(crate) async fn holds_in(
+    pub(crate) async fn holds_in_warehouse(
         &self,
         order_id: &OrderId,
         warehouse_id: Option<Id>,

@@ -122,7 +122,7 @@ fn select_orders_in_use(orders: &BTreeSet<&OrderId>, before: u64) -> Statement<'
 }
 
 fn parse_order_in_use(row: &Row) -> Result<Option<OrderId>, StoreError> {
-    Ok(row.optional_string("order_id")?.map(OrderId::stored))
+    Ok(row.optional_string("order_id")?.map(OrderId::new_unchecked))
 }
 
 /// A hold's age, relative to the pruning cutoff.
@@ -139,7 +139,7 @@ impl HoldAge {
     fn from_row(row: &Row) -> Result<Self, StoreError> {
         Ok(Self {
             id: row.row_id()?,
-            order_id: OrderId::stored(row.string("order_id")?),
+            order_id: OrderId::new_unchecked(row.string("order_id")?),
             is_old: row.unsigned("is_old")? != 0,
             is_long_closed: row.unsigned("is_over")? != 0,
         })

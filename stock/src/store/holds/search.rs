@@ -191,7 +191,10 @@ impl<'a> HoldSearch<'a> {
 
 impl Store {
     /// The holds that a request for a whole order needs, sorted by record. Locks nothing.
-    pub(crate) async fn holds_for(&self, request: &Request) -> Result<Vec<HoldRow>, StoreError> {
+    pub(crate) async fn holds_for_request(
+        &self,
+        request: &Request,
+    ) -> Result<Vec<HoldRow>, StoreError> {
         let read = |requests| self.read_holds_for(requests);
         let own = [Arc::new(request.clone())];
         let found = self.shared.holds_of_requests.run(&own, read).await?;

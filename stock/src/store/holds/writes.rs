@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use crate::domain::hold::Expiry;
-use crate::domain::hold_row::{HoldRow, Totals};
+use crate::domain::hold_row::{HoldRow, HoldTotals};
 use crate::store::db::statement::{Hex, Sql, Statement, Value, unhex};
 
 /// The time of a write on SQLite.
@@ -154,7 +154,7 @@ fn statement_for_rows(
 }
 
 fn is_only_locked(row: &HoldRow) -> bool {
-    row.totals == Some(Totals::default()) && row.hold.held.reserved == 0
+    row.totals == Some(HoldTotals::default()) && row.hold.held.reserved == 0
 }
 
 /// Returns the holds that need [`ALIGN_EXPIRY_TIMES`], given the holds that each statement writes.

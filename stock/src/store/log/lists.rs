@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use super::{parse_change, parse_entry};
-use crate::domain::log::{Entry, LogSummary, LoggedEntry, NotedEntry};
+use crate::domain::log::{FullEntry, LogSummary, LoggedEntry, NotedEntry};
 #[cfg(feature = "service")]
 use crate::domain::operation::Operation;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
@@ -119,7 +119,10 @@ impl Store {
 
     /// Returns the stock that each of these records was created with, keyed by record id. Omits
     /// records whose log was pruned.
-    pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, StoreError> {
+    pub(crate) async fn initial_stocks(
+        &self,
+        ids: &[u64],
+    ) -> Result<HashMap<u64, u64>, StoreError> {
         if ids.is_empty() {
             return Ok(HashMap::new());
         }
@@ -182,7 +185,7 @@ pub(in crate::store) fn select_in_range(numbers: &Range<u64>, limit: usize) -> S
 
 /// Parses an entry together with its id and timestamp.
 pub(in crate::store) fn parse_noted_entry(row: &Row) -> Result<NotedEntry, StoreError> {
-    let Entry { change, note, .. } = parse_entry(row)?;
+    let FullEntry { change, note, .. } = parse_entry(row)?;
     let created_at = row.time("created_at")?;
     Ok(NotedEntry {
         id: row.row_id()?,

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use crate::domain::customer::{Check, CustomerRow};
+use crate::domain::customer::{CustomerRow, LimitCheck};
 use crate::domain::operation::Id;
 use crate::domain::record::StockRow;
 use crate::domain::request::{Customer, OrderId};
@@ -87,7 +87,7 @@ fn limit_row_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> O
         order_id: hold.order_id.clone(),
         position: of_order().map(|row| row.position).max()? + 1,
         customer: hold.customer.clone(),
-        check: Some(Check {
+        check: Some(LimitCheck {
             turn: turns.max()? + 1,
             product_id,
             limit,
@@ -97,8 +97,8 @@ fn limit_row_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> O
 
 fn parse_limited_hold(row: &Row) -> Result<LimitedHold, StoreError> {
     Ok(LimitedHold {
-        order_id: OrderId::stored(row.string("order_id")?),
-        customer: Customer::stored(row.string("customer")?),
+        order_id: OrderId::new_unchecked(row.string("order_id")?),
+        customer: Customer::new_unchecked(row.string("customer")?),
         variant_id: row.id("variant_id")?,
         product_id: row.id("product_id")?,
     })

@@ -99,7 +99,7 @@ const SELECT_ANY_ID_IN_RANGE: Sql = Sql::portable(
 
 /// Which records to list, and how long the store may search for them.
 #[derive(Debug)]
-pub(crate) struct Search<'a> {
+pub(crate) struct RecordSearch<'a> {
     pub(crate) filter: &'a Filter,
     /// `None` for all warehouses. [`Filter::Variants`] has its own.
     pub(crate) warehouse_id: Option<Id>,
@@ -115,7 +115,7 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<StockRecord>, StoreError> {
-        let search = Search {
+        let search = RecordSearch {
             filter,
             warehouse_id: None,
             until: None,
@@ -127,7 +127,7 @@ impl Store {
     /// Returns a page of records with their SKUs. The cursor is the last id that was scanned.
     pub(crate) async fn search(
         &self,
-        search: &Search<'_>,
+        search: &RecordSearch<'_>,
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
@@ -207,7 +207,7 @@ impl Store {
     }
 }
 
-fn search_statement(search: &Search<'_>) -> Statement<'static> {
+fn search_statement(search: &RecordSearch<'_>) -> Statement<'static> {
     let warehouse_id = search.warehouse_id.map(Id::get);
     let narrowed = |sql, value: u64| Statement::new(sql, [value.into(), warehouse_id.into()]);
     match search.filter {

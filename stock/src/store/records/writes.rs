@@ -61,7 +61,7 @@ const UPDATE_PRUNED_VERSIONS: Sql = Sql {
 
 /// A record to insert. All its units are available.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct NewRow {
+pub(crate) struct NewRecordRow {
     pub(crate) key: StockKey,
     pub(crate) product_id: Id,
     pub(crate) stock: Quantity,
@@ -77,7 +77,7 @@ impl Transaction {
 }
 
 /// A statement that inserts these records, if there are any.
-pub(in crate::store) fn insert(rows: &[NewRow]) -> Option<Statement<'static>> {
+pub(in crate::store) fn insert(rows: &[NewRecordRow]) -> Option<Statement<'static>> {
     let values = rows.iter().map(|row| {
         [
             row.product_id.get(),

@@ -3,7 +3,7 @@
 //! A release is not modelled as a message. After a client would send it, the key may disappear now,
 //! later, or never. A real release can do no more.
 
-use redlock::protocol::{Outcome, Settlement, Tally, granted, quorum, raised};
+use redlock::protocol::{ChosenToken, Tally, VoteOutcome, granted_token, quorum, raised_counter};
 use stateright::{Model, Property};
 
 use crate::state::{
@@ -178,7 +178,7 @@ impl<const C: usize> Protocol<C> {
             Phase::Idle => {}
             Phase::Asking | Phase::Writing { .. } => {
                 steps.push(Step::GiveUp { client });
-                let heard = |nodes: u8| tally(state, client, nodes).outcome() == Outcome::Won;
+                let heard = |nodes: u8| tally(state, client, nodes).outcome() == VoteOutcome::Won;
                 let wins = (0..1 << NODES)
                     .filter(|nodes| answered(state, client, *nodes) && heard(*nodes));
                 steps.extend(wins.map(|nodes| Step::Win { client, nodes }));
@@ -265,8 +265,9 @@ impl<const C: usize> Protocol<C> {
                 reads,
             });
             if self.tokens {
-                at.counter =
-                    number(granted(counter(at.counter), token(proposal), 1).expect("it is small"));
+                at.counter = number(
+                    granted_token(counter(at.counter), token(proposal), 1).expect("it is small"),
+                );
             }
             Answer::Granted(at.counter)
         };
@@ -290,7 +291,7 @@ impl<const C: usize> Protocol<C> {
         let wanted = std::mem::take(&mut at.links[client].requests[attempt].raise);
         let held = at.lock_of(client, attempt).is_some();
         let answer = if held || self.has(Flaw::RaisesUnheld) {
-            at.counter = number(raised(counter(at.counter), token(wanted)));
+            at.counter = number(raised_counter(counter(at.counter), token(wanted)));
             Answer::Done
         } else {
             Answer::Refused
@@ -322,7 +323,7 @@ impl<const C: usize> Protocol<C> {
                 Some(Answer::Granted(granted)) => Some(token(granted)),
                 _ => None,
             });
-        let settlement = Settlement::of(tokens).expect("a quorum has granted");
+        let settlement = ChosenToken::of(tokens).expect("a quorum has granted");
         let token = number(settlement.token);
         if !settlement.needs_write_back(quorum(NODES)) || self.has(Flaw::NoWriteBack) {
             return self.complete(next, client, token, false);

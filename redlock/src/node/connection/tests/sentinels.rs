@@ -163,7 +163,7 @@ async fn a_new_primary_checks_a_lease_at_once_and_renews_it_after_a_second() {
     let mut scene = Scene::new().await;
     scene.name("new", Duration::ZERO);
     sleep(SECOND * 9 / 10).await;
-    let check = Request::check(&claim("held", "value"), FencingToken::ZERO);
+    let check = Request::check_held(&claim("held", "value"), FencingToken::ZERO);
     assert_eq!(scene.ask(check).await, Ok(Reply::Done));
     assert!(!scene.renews().await);
     sleep(SECOND / 5).await;

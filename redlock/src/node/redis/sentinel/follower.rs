@@ -16,7 +16,7 @@ use super::warnings::{self, PrimarySupport};
 use crate::clock::{Clock, Moment};
 use crate::failpoint::planted;
 use crate::node::connection::{Call, CallError};
-use crate::node::primary::{CONFIRMATION, Primary, PrimaryStatus};
+use crate::node::primary::{CONFIRMATION_TTL, Primary, PrimaryStatus};
 use crate::node::redis::grace_period::{MAX_TICK_GAP, TICK_INTERVAL};
 use crate::node::redis::introspect;
 use crate::node::redis::session::{CommandSender, is_never_allowed};
@@ -107,7 +107,7 @@ impl Follower {
         let confirmed_at = tally.confirmed_at(&choice.addresses);
         let confirmed_at = confirmed_at.or(planted("sentinels-asked-once").then_some(now));
         if let Some(asked_at) = confirmed_at {
-            let until = asked_at.after(CONFIRMATION);
+            let until = asked_at.after(CONFIRMATION_TTL);
             status.confirm_until(until);
             if now <= until {
                 self.replicas.reset();

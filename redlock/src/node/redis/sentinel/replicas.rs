@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::board::POLL_INTERVAL;
 use crate::clock::Moment;
-use crate::node::primary::{CONFIRMATION, PrimaryStatus};
+use crate::node::primary::{CONFIRMATION_TTL, PrimaryStatus};
 
 /// The rule applies to URLs with at least this many Sentinels. With fewer, one dead machine could
 /// take both the majority and the only replica with it.
@@ -65,7 +65,7 @@ impl ReplicaCheck {
             ReplicaState::Trusted => has_lapsed(confirmed_until, now),
             ReplicaState::Missing | ReplicaState::Returning { .. } => self
                 .next_at
-                .is_some_and(|due| now.since(due) > CONFIRMATION),
+                .is_some_and(|due| now.since(due) > CONFIRMATION_TTL),
         };
         if was_paused {
             self.state = ReplicaState::Missing;
@@ -88,7 +88,7 @@ impl ReplicaCheck {
             }
             unchanged => unchanged,
         };
-        (self.state == ReplicaState::Trusted).then(|| asked_at.after(CONFIRMATION))
+        (self.state == ReplicaState::Trusted).then(|| asked_at.after(CONFIRMATION_TTL))
     }
 
     /// Notes that a majority confirms the server, so earlier answers no longer matter.
@@ -102,7 +102,8 @@ impl ReplicaCheck {
     }
 
     fn is_overdue(&self, now: Moment) -> bool {
-        self.asked_at.is_some_and(|at| now > at.after(CONFIRMATION))
+        self.asked_at
+            .is_some_and(|at| now > at.after(CONFIRMATION_TTL))
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::board::{Board, Report};
 use super::replicas::MIN_SENTINELS;
 use crate::background;
-use crate::node::primary::{LEAST_DOWN_AFTER, cut_off_message};
+use crate::node::primary::{MIN_DOWN_AFTER, cut_off_message};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
 use crate::node::{Warning, WarningKind};
@@ -37,7 +37,7 @@ pub(super) enum PrimarySupport {
 pub(super) fn short_down_after(reports: &[Report]) -> Option<Duration> {
     let votes = reports.iter().flatten().flatten();
     let shortest = votes.filter_map(|vote| vote.details?.down_after).min()?;
-    (shortest < LEAST_DOWN_AFTER && reports.len() >= MIN_SENTINELS).then_some(shortest)
+    (shortest < MIN_DOWN_AFTER && reports.len() >= MIN_SENTINELS).then_some(shortest)
 }
 
 /// Puts the current warnings on the board, and logs the new ones. `addresses` belong to the server

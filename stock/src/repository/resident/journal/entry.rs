@@ -100,7 +100,7 @@ pub(super) fn parse(
             changes.push(change);
         }
         let request = Request {
-            request_id: RequestId::stored(id),
+            request_id: RequestId::new_unchecked(id),
             resident_access: ResidentAccess::AnyEpoch,
             ..Request::batch(changes)
         };
@@ -137,8 +137,8 @@ fn parse_change(key: StockKey, stored: StoredChange) -> Option<Change> {
     let (_, operation, quantity, order, expires_in, _, ended_at) = stored;
     let operation = *Operation::ALL.get(operation)?;
     let mut change = Change::new(key, operation, Quantity::new(quantity).ok()?);
-    change.order_id = order.map(OrderId::stored);
+    change.order_id = order.map(OrderId::new_unchecked);
     change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
-    change.ended_at = ended_at.map(|micros| UNIX_EPOCH + Duration::from_micros(micros));
+    change.expired_at = ended_at.map(|micros| UNIX_EPOCH + Duration::from_micros(micros));
     Some(change)
 }

@@ -12,7 +12,7 @@ use redis::{ConnectionInfo, ErrorKind, RedisError, RedisResult};
 use tokio::sync::Mutex;
 
 use crate::error_chain::chain;
-use crate::redis::connection::{self, Failures};
+use crate::redis::connection::{self, ReconnectBackoff};
 
 // These tests live inside the crate because they use private items. They need a Redis server.
 #[cfg(all(test, feature = "server-tests"))]
@@ -34,7 +34,7 @@ pub(super) struct Connector {
 struct ConnectorState {
     /// The newest connection, which may be broken.
     newest: Option<Connection>,
-    failures: Failures,
+    failures: ReconnectBackoff,
     /// The last connection error, and the earliest time for the next attempt.
     last_failure: Option<(RedisError, Instant)>,
 }
@@ -90,7 +90,7 @@ impl Connector {
                 Ok(connection)
             }
             Err(error) => {
-                let pause = state.failures.add(&self.redis, &error);
+                let pause = state.failures.record_failure(&self.redis, &error);
                 state.last_failure = Some((error.clone(), Instant::now() + pause));
                 Err(error)
             }
@@ -123,7 +123,7 @@ impl Connector {
             }
         }
         if let Some(database) = &self.database {
-            link.compare_database(database).await;
+            link.warn_of_other_database(database).await;
         }
         Ok(Connection {
             link,

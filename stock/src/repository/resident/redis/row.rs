@@ -44,7 +44,7 @@ impl CachedRow {
             epoch: number(epoch),
             accepts_orders: holder.as_deref() == Some(run_id) && counts_pending,
             is_being_released: holder.as_deref() == Some(RELEASING_RUN_ID),
-            record: record::record(key, record),
+            record: record::parse_record(key, record),
             pending: number(pending).unwrap_or_default(),
         }
     }

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::service::api::response::{ChangeList, LogItem};
 use crate::service::app::AppState;
 use crate::service::problem::{Code, Problem};
-use crate::store::feed::{ChangeCursor, Head};
+use crate::store::feed::{ChangeCursor, FeedHead};
 
 /// How often the head is read while consumers are waiting for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -38,7 +38,7 @@ impl FeedResponse {
 #[derive(Debug)]
 struct HeadRead {
     started_at: Instant,
-    head: Head,
+    head: FeedHead,
     finished_at: Instant,
     /// The most recently requested page. Waiting consumers all have the same cursor, so they share
     /// it.
@@ -81,7 +81,8 @@ impl Feed {
                 if wait.is_zero() {
                     return reading.started_at > arrived;
                 }
-                let covers_cursor = reading.head.knows(&cursor) || reading.started_at > arrived;
+                let covers_cursor =
+                    reading.head.has_reached(&cursor) || reading.started_at > arrived;
                 covers_cursor && reading.finished_at.elapsed() < POLL_INTERVAL
             };
             let reading = self.recent_head_read(app, is_usable).await?;
@@ -109,7 +110,7 @@ impl Feed {
         let earlier = match &*latest {
             Some(reading) if is_usable(reading) => return Ok(reading.clone()),
             Some(reading) => reading.head.clone(),
-            None => Head::default(),
+            None => FeedHead::default(),
         };
         let started_at = Instant::now();
         let reading = HeadRead {
@@ -132,7 +133,7 @@ impl HeadRead {
             let detail = format!("{cause}: get a new cursor, and read all records again");
             Problem::new(Code::CHANGES_PRUNED, detail)
         };
-        if !self.head.knows(&after) {
+        if !self.head.has_reached(&after) {
             return Err(gone(
                 "the cursor is newer than the log, so it is from another database or from before a restore",
             ));

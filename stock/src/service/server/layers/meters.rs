@@ -7,7 +7,7 @@ use axum::http::Method;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use parking_lot::Mutex;
 
-use crate::metrics::Counted;
+use crate::metrics::GaugeIncrement;
 
 /// The methods that get their own label value. Clients can invent methods, so the rest count as
 /// `other`.
@@ -44,8 +44,8 @@ impl HttpMetrics {
     }
 
     /// Counts a request as in flight until the returned value is dropped.
-    pub(super) fn track_in_flight(&self) -> Counted {
-        Counted::new(self.in_flight.clone())
+    pub(super) fn track_in_flight(&self) -> GaugeIncrement {
+        GaugeIncrement::new(self.in_flight.clone())
     }
 
     /// Counts and times a response. Requests without a route are counted together.

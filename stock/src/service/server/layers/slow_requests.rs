@@ -112,8 +112,11 @@ async fn log_slow_request(inventory: Inventory, timeline: Timeline, took: Durati
 }
 
 async fn look_up_sku(inventory: &Inventory, variant_id: Id) -> Option<Sku> {
-    let found =
-        tokio::time::timeout(SKU_LOOKUP_TIMEOUT, inventory.skus_to_show(&[variant_id])).await;
+    let found = tokio::time::timeout(
+        SKU_LOOKUP_TIMEOUT,
+        inventory.skus_for_response(&[variant_id]),
+    )
+    .await;
     found.ok()?.ok()?.remove(&variant_id)
 }
 

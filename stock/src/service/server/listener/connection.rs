@@ -23,7 +23,7 @@ use tower::ServiceExt as _;
 use super::activity::{Activity, ResponseBody};
 use super::slots::{ConnectionSlots, Slot};
 use crate::error_chain::chain;
-use crate::metrics::Counted;
+use crate::metrics::GaugeIncrement;
 use crate::service::server::access::{OverClientLimit, PROBE_PATHS};
 use crate::service::server::routes::Routes;
 
@@ -60,7 +60,7 @@ impl Connection {
     /// Serves the connection until it closes. Closes it early if the first request does not arrive
     /// in time.
     pub(super) async fn serve(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
-        let _open = Counted::new(gauge!("stock_http_connections"));
+        let _open = GaugeIncrement::new(gauge!("stock_http_connections"));
         // Turn off Nagle's algorithm, because responses are small and the client waits for each.
         let _ = stream.set_nodelay(true);
         let served = async {

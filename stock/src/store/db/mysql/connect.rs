@@ -13,7 +13,7 @@ use super::{server, status, topology};
 use crate::store::db::commits::DataLossSignal;
 use crate::store::db::with_timeout;
 use crate::store::{Access, StoreError, Writers};
-use crate::timing::{QUEUED_LOCK_TIMEOUT, SHARED_LOCK_TIMEOUT};
+use crate::timing::{PER_REQUEST_LOCK_TIMEOUT, SHARED_TRANSACTION_LOCK_TIMEOUT};
 
 /// How long to wait for a new connection, or for a free one from the pool.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -120,10 +120,10 @@ impl SessionSetup {
 
     fn settings_sql(&self) -> String {
         let lock_wait = match self.access.writers {
-            Writers::Queue => QUEUED_LOCK_TIMEOUT.as_secs(),
-            Writers::HoldLeases => SHARED_LOCK_TIMEOUT.as_secs(),
+            Writers::Queue => PER_REQUEST_LOCK_TIMEOUT.as_secs(),
+            Writers::HoldLeases => SHARED_TRANSACTION_LOCK_TIMEOUT.as_secs(),
         };
-        let table_wait = QUEUED_LOCK_TIMEOUT.as_secs();
+        let table_wait = PER_REQUEST_LOCK_TIMEOUT.as_secs();
         let mode = match self.mode {
             AccessMode::ReadWrite => "READ WRITE",
             AccessMode::ReadOnly => "READ ONLY",

@@ -7,7 +7,7 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, Database, Either, Encode, Executor as _, Type};
 
 use crate::store::StoreError;
-use crate::store::conflict::Cause;
+use crate::store::conflict::ConflictCause;
 use crate::store::db::literals::inline_values;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Statement, Value};
@@ -128,7 +128,7 @@ fn check_written(statements: &[Statement<'_>], responses: &[Response]) -> Result
             .must_write
             .is_some_and(|rows| rows as u64 != response.written)
         {
-            return Err(Cause::RowChanged.into());
+            return Err(ConflictCause::RowChanged.into());
         }
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! How a client acquires the lock.
 
-use redlock::protocol::{Outcome, Settlement, Tally, quorum};
+use redlock::protocol::{ChosenToken, Tally, VoteOutcome, quorum};
 
 use super::settings::{Flaw, Renewals};
 use super::state::{Acquiring, Moment, Phase, other};
@@ -24,7 +24,7 @@ impl<const N: usize> Moment<N> {
                 _ => return false,
             }
         }
-        tally.outcome() == Outcome::Won
+        tally.outcome() == VoteOutcome::Won
     }
 }
 
@@ -39,7 +39,7 @@ impl<const N: usize> Renewals<N> {
                 Some(Acquiring::Granted { token: granted }) => Some(token(granted)),
                 _ => None,
             });
-        let settlement = Settlement::of(grants).expect("a quorum has granted");
+        let settlement = ChosenToken::of(grants).expect("a quorum has granted");
         if settlement.needs_write_back(quorum(N)) {
             write_back(next, client, nodes, number(settlement.token));
         } else {

@@ -3,7 +3,7 @@
 //! A renewal may begin at any moment of the lease, so the model needs no schedule. This includes
 //! retries, and the early renewals of `lease/missing_nodes.rs`.
 
-use redlock::protocol::{Outcome, Tally, quorum};
+use redlock::protocol::{Tally, VoteOutcome, quorum};
 
 use super::settings::{Flaw, Renewals};
 use super::state::{Acquiring, Event, Moment, Node, Renewal, Renewing};
@@ -25,7 +25,7 @@ impl<const N: usize> Renewals<N> {
     /// Whether a quorum has extended the lease, and some of the new validity is left.
     pub(super) fn may_confirm(&self, state: &Moment<N>, renewal: usize) -> bool {
         state.renewal(renewal).age.is_some_and(|age| age < LEASE)
-            && self.tally(state, renewal).outcome() == Outcome::Won
+            && self.tally(state, renewal).outcome() == VoteOutcome::Won
     }
 
     /// Moves the deadline, and heals the nodes that lack the key.

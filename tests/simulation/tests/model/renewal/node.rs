@@ -1,6 +1,6 @@
 //! What a node does. The operations follow the functions of the same names in `lock.lua`.
 
-use redlock::protocol::{granted, raised};
+use redlock::protocol::{granted_token, raised_counter};
 
 use super::settings::{Flaw, Renewals};
 use super::state::{Acquiring, Event, Key, Moment, Node, Phase, Renewing, other};
@@ -36,7 +36,7 @@ impl<const N: usize> Renewals<N> {
             return;
         }
         if self.tokens {
-            let top = granted(counter(at.counter), token(PROPOSAL), 1);
+            let top = granted_token(counter(at.counter), token(PROPOSAL), 1);
             at.counter = number(top.expect("it is small"));
         }
         at.key = sender.is_active().then_some(new_key(client));
@@ -105,7 +105,7 @@ fn raise(node: &mut Node, client: usize, token: u8) {
 }
 
 fn record(node: &mut Node, wanted: u8) {
-    node.counter = number(raised(counter(node.counter), token(wanted)));
+    node.counter = number(raised_counter(counter(node.counter), token(wanted)));
 }
 
 fn new_key(client: usize) -> Key {

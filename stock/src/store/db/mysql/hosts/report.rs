@@ -220,7 +220,7 @@ fn parse_entry_id(row: &MySqlRow) -> Result<EntryId, sqlx::Error> {
     Ok(EntryId {
         stock_id: row.try_get_unchecked(0)?,
         version: row.try_get_unchecked(1)?,
-        request_id: RequestId::stored(row.try_get_unchecked(2)?),
+        request_id: RequestId::new_unchecked(row.try_get_unchecked(2)?),
     })
 }
 

@@ -15,7 +15,7 @@ fn entry(letter: char) -> EntryId {
     EntryId {
         stock_id: 1,
         version: 0,
-        request_id: RequestId::stored(letter.to_string()),
+        request_id: RequestId::new_unchecked(letter.to_string()),
     }
 }
 

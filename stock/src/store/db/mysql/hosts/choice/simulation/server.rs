@@ -50,7 +50,7 @@ impl Server {
         let entry = EntryId {
             stock_id: 1,
             version: self.log.len() as u64,
-            request_id: RequestId::stored(request.to_string()),
+            request_id: RequestId::new_unchecked(request.to_string()),
         };
         self.log.push(entry.clone());
         entry

@@ -1,4 +1,4 @@
-# The whole system on one machine: five independent lock nodes, MySQL, the Redis of the cache, two instances of the
+# The whole system on one machine: five independent lock nodes, MySQL, the shared cache, two instances of the
 # service, and optionally Prometheus. The `admin` token of the service is `for-a-machine-of-ones-own`.
 #
 #   docker compose up -d --wait                      all but Prometheus: http://127.0.0.1:8081 and :8082

@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "PROGRAM", value_parser = |path: &str| std::fs::canonicalize(path))]
     pub(crate) baseline: Option<PathBuf>,
     /// The order history for the scene shop-history: one order on each line, as the numbers of its
-    /// articles with spaces between them. Without it, that scene is left out. A relative path
+    /// items with spaces between them. Without it, that scene is left out. A relative path
     /// begins in the folder `stock`.
     #[arg(long, value_name = "FILE", value_parser = |path: &str| History::read(path))]
     pub(crate) orders: Option<History>,

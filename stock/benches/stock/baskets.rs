@@ -58,7 +58,7 @@ impl History {
 
 fn article(word: &str) -> anyhow::Result<usize> {
     let number = word.parse().ok().filter(|number| *number <= LAST_ARTICLE);
-    number.with_context(|| format!("`{word}` is no article number from 0 to {LAST_ARTICLE}"))
+    number.with_context(|| format!("`{word}` is not an item number from 0 to {LAST_ARTICLE}"))
 }
 
 /// The source of orders that all buyers of a measurement share.

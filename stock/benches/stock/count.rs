@@ -46,7 +46,7 @@ async fn entries_of_shop(database: &Database, variants: &[u64]) -> anyhow::Resul
     let (entries, wrong): (i64, i64) = question.fetch_one(&mut database.connect().await?).await?;
     ensure!(
         wrong == 0,
-        "the levels of {wrong} articles differ from their log or their holds"
+        "the levels of {wrong} items differ from their log or their holds"
     );
     Ok(entries.try_into()?)
 }

@@ -185,7 +185,7 @@ fn a_history_is_replayed_in_its_order_and_begins_again() {
 fn a_wrong_history_is_rejected_with_its_line() {
     assert_eq!(
         History::read(file("1\n2 TEE-M\n")).unwrap_err().to_string(),
-        "line 2: `TEE-M` is no article number from 0 to 99999"
+        "line 2: `TEE-M` is not an item number from 0 to 99999"
     );
     assert!(History::read(file("\n")).is_err());
 }

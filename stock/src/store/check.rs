@@ -63,7 +63,7 @@ async fn check_in_passes(
     report: impl FnMut(CheckEvent) -> anyhow::Result<()>,
 ) -> anyhow::Result<CheckSummary> {
     let schema = store.schema_version().await?;
-    ensure!(schema > 0, "the database has no tables of stock");
+    ensure!(schema > 0, "the database has no stock tables");
     let snapshot = match Snapshot::open(store, schema).await {
         // Report a missing table without the usual advice to migrate, because a migration does not
         // bring a lost table back.

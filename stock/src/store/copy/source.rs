@@ -162,7 +162,7 @@ async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Res
     let found: u64 = match found.map_err(StoreError::from) {
         Err(StoreError::MissingTable(_)) => {
             bail!(
-                "the source has no tables of stock; a file that was copied while the database \
+                "the source has no stock tables; a file that was copied while the database \
                  was in use can be empty"
             )
         }

@@ -100,7 +100,7 @@ async fn verify_and_count_records(connection: &mut SqliteConnection) -> anyhow::
     match count.map_err(StoreError::from) {
         Err(StoreError::MissingTable(_)) => {
             bail!(
-                "the file has no tables of stock; a file that was copied while the database was \
+                "the file has no stock tables; a file that was copied while the database was \
                  in use can be empty"
             )
         }

@@ -135,7 +135,7 @@ mod servers {
                 "DELETE FROM _sqlx_migrations WHERE version > 5",
                 "first run `stock migrate --database-url sqlite:stock.db`",
             ),
-            ("DROP TABLE _sqlx_migrations", "no tables of stock"),
+            ("DROP TABLE _sqlx_migrations", "no stock tables"),
         ] {
             shop.by_hand(change).await;
             assert_fails(&shop.try_copy(&target).await, words);

@@ -153,7 +153,7 @@ async fn stock_check_accepts_pruned_log_entries_but_reports_other_missing_ones(b
 async fn stock_check_fails_if_a_table_is_missing(backend: &Backend) {
     for (table, words) in [
         ("stock_skus", "a table is missing"),
-        ("_sqlx_migrations", "no tables of stock"),
+        ("_sqlx_migrations", "no stock tables"),
     ] {
         backend.by_hand(&format!("DROP TABLE {table}")).await;
         let said = check(backend, 1).await;

@@ -337,7 +337,7 @@ pub(super) fn all() -> Vec<Scenario> {
             ..scenario(
                 "stock-writer",
                 "four `stock serve` forward mixed baskets and payments to the writer, which is cut off, frozen, shut down and \
-                 killed, while an article sells out and is restocked, and lock nodes fail and are flushed",
+                 killed, while an item sells out and is restocked, and lock nodes fail and are flushed",
                 45,
                 StockStage {
                     servers: Servers::Forgetful,
